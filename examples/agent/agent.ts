@@ -44,7 +44,7 @@ export async function converse(job: Job): Promise<void> {
   const unread = [...(job.body.unread ?? [])];
   const read = (timeoutMs: number) => job.signals('message', { schema: textSchema, timeoutMs });
   // The chat of a redriven job may have a newer job, as whose duplicate a rollover would be dropped.
-  const usageMax = job.id === job.originalId ? USAGE_MAX : Infinity;
+  const usageMax = job.redrives === 0 ? USAGE_MAX : Infinity;
   // A turn is one call of the model, so even a long series of tool calls can roll over.
   for (let turn = 1; job.usage < usageMax; turn++) {
     if (history.at(-1)?.role !== 'tool') {
@@ -73,13 +73,13 @@ export async function converse(job: Job): Promise<void> {
   for await (const text of read(0)) unread.push(text);
   while (history.length > 1 && JSON.stringify(history).length > HISTORY_CHARACTERS_MAX)
     history.splice(0, Math.floor(history.length / 2));
-  const handover = { history, unread, previous: job.originalId };
+  const handover = { history, unread, previous: job.id };
   job.publish(chats, handover, { dedupId: job.dedupId, dedupUntil: 'finished' });
 }
 
 async function callTool(job: Job, tool: keyof typeof tools, turn: number): Promise<Message> {
   // Each call has its own signal, so a second click cannot approve a later call, even in a later job.
-  const call = `${job.originalId}-${turn}`;
+  const call = `${job.id}-${turn}`;
   job.emit({ kind: 'approval', text: `Allow ${tool}?`, call });
   const isAllowed = await job.waitForSignal(`approval-${call}`, {
     schema: z.boolean(),

@@ -38,7 +38,7 @@ async function listJobs(chat: string, last?: string): Promise<string[]> {
   try {
     for (let ref: JobRef | undefined = { dedupId: chat }; ref !== undefined;) {
       const job: StoredMessage<Handover> = await topic.message(ref);
-      const id = job.originalId ?? job.id;
+      const { id } = job;
       if (id === last) return ids;
       ids.unshift(id);
       ref = job.body.previous;

@@ -16,7 +16,7 @@ export const JOB_IDS: SharedNote = {
   file: 'shared-options.md',
   title: 'Job IDs',
   text: ID_HELP,
-  pointer: 'You can pass [an original ID or a deduplication ID].',
+  pointer: 'You can pass [a job ID or a deduplication ID].',
 };
 
 export const EVENT_STREAMS: SharedNote = {

@@ -26,7 +26,7 @@ export function topicArgument(name: string | undefined): string {
 export const idArgument = (id: string): string => (topicArgument(id) === id ? id : 'ID');
 
 /** The help of every command that takes the ID of a job. */
-export const ID_HELP = `The ID that a job was published with follows the job through redrives and moves.
+export const ID_HELP = `A job keeps its ID through redrives and moves.
 You can also pass "dedup:" followed by the job's deduplication ID.`;
 
 /**

@@ -83,9 +83,13 @@ export function deliveryRecord(delivery: Delivery): MessageRecord<unknown> {
   const head = { id, sequence, body, contentType, key, priority, attributes };
   const job = { maxFailures: delivery.maxFailures, backoff: delivery.backoff, flow: delivery.flow };
   const { typedAttributes, origin, dedupUntil } = delivery;
-  const originalId = delivery.originalId === id ? undefined : delivery.originalId;
+  const hasMoved = delivery.redrives > 0 || (origin !== undefined && origin.copy === undefined);
+  const moves = hasMoved && {
+    originalId: delivery.originalId,
+    redrives: delivery.redrives || undefined,
+  };
   const crashFields = { maxCrashes: delivery.maxCrashes, crashes: delivery.crashes || undefined };
-  const tail = { ...job, typedAttributes, origin, originalId, dedupUntil, ...crashFields };
+  const tail = { ...job, typedAttributes, origin, ...moves, dedupUntil, ...crashFields };
   return recordOf({ ...head, publishedAt, expiresAt, dedupId, deliveries, failures, ...tail });
 }
 

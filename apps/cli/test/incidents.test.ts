@@ -111,14 +111,18 @@ describe('finding a job', () => {
     });
     expect((await run(`dead redrive first ${id} --to second`)).out).toBe('1\n');
     expect((await run('show first dedup:o1')).out).toContain(
-      `original id\t${id}\ncurrent topic\tsecond\n`,
+      `redrives\t2\ncurrent topic\tsecond\n`,
     );
     await create('imported');
     const stdin = [(await run('peek second --export -')).out];
     expect(await run('publish imported --messages', { stdin })).toMatchObject({ code: 0, err: '' });
-    const handler = [process.execPath, '-p', 'process.env.RRMQ_ORIGINAL_ID'];
+    const handler = [
+      process.execPath,
+      '-p',
+      "['ID', 'ORIGINAL_ID', 'REDRIVES'].map((name) => process.env['RRMQ_' + name]).join()",
+    ];
     expect((await run(['work', second.name, '--until-empty', '--', ...handler])).out).toContain(
-      `${id}\n`,
+      `${id},${id},2\n`,
     );
   });
 

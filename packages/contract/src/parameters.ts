@@ -240,7 +240,7 @@ export const v1Parameters = {
     name: 'in',
     schema: oneOf(['anywhere', 'body', 'reason', 'key', 'attribute']),
     summary:
-      'Which part of a message to search. `anywhere` (the default) searches all parts, including the current and the original ID, the dedup ID, the result and the worker. `reason` searches the full reasons of all failed attempts. With `key`, the key must match exactly. With `attribute`, the search text must be an exact `name` or `name=value`.',
+      'Which part of a message to search. `anywhere` (the default) searches all parts, including the ID, the dedup ID, the result and the worker. `reason` searches the full reasons of all failed attempts. With `key`, the key must match exactly. With `attribute`, the search text must be an exact `name` or `name=value`.',
   },
   since: {
     in: 'query',

@@ -207,7 +207,8 @@ function compare(
 ): Changes {
   const topic = (selectsParked && before.state === 'ready' && before.origin?.topic) || before.topic;
   if (after === undefined) return [`deleted in ${topic}`];
-  if (after.id !== before.id) return [`redriven in ${topic}`];
+  if (after.topic !== before.topic || after.sequence !== before.sequence)
+    return [`redriven in ${topic}`];
   return after.state === 'dead' && before.state !== 'dead' ? [`failed in ${topic}`] : [];
 }
 

@@ -134,11 +134,12 @@ const ID_CHECKS: Readonly<Record<string, Check>> = {
   async 'Follows the job'(t, operate) {
     await operate();
     expect(await t.get(JOB)).toMatchObject({
-      id: '3-1',
+      id: '1-1',
       originalId: '1-1',
       topic: 'failed',
       body: 'order',
     });
+    expect(await t.get('topics/failed/messages/1-1')).toMatchObject({ id: '1-1', sequence: 1 });
     await t.ok('DELETE', JOB);
     expect(await t.state(MOVED)).toBe('unknown-message');
   },
@@ -174,7 +175,12 @@ const ID_CHECKS: Readonly<Record<string, Check>> = {
   async 'Works as in the backup'(t, operate) {
     await t.ok('POST', 'topics/orders/moves', { to: 'failed' });
     await operate();
-    expect(await t.get(JOB)).toMatchObject({ id: '3-1', originalId: '1-1', body: 'order' });
+    expect(await t.get(JOB)).toMatchObject({
+      id: '1-1',
+      topic: 'failed',
+      redrives: 1,
+      body: 'order',
+    });
   },
 };
 
@@ -309,7 +315,7 @@ const keepsSteps: Check = async (t, operate) => {
   await operate();
   const { deadLetterTopic, ...after } = await t.get(`${JOB}/steps`);
   // A restore starts a new history, and the steps follow the job into every topic but a dead-letter topic.
-  const hasLeft = String((await t.get(JOB))['id']).startsWith('3-');
+  const hasLeft = (await t.get(JOB))['topic'] === 'failed';
   const recordedIn = hasLeft && deadLetterTopic === undefined ? 'failed' : 'orders';
   const kept = (steps['steps'] as object[]).map((step) =>
     'recordedIn' in step ? { ...step, recordedIn } : step,
@@ -590,7 +596,7 @@ interface Column {
 }
 
 const COLUMNS: Readonly<Record<string, Column>> = {
-  'Original ID': { checks: ID_CHECKS, before: (t) => t.publish() },
+  ID: { checks: ID_CHECKS, before: (t) => t.publish() },
   Timing: { checks: TIMING_CHECKS, before: (t) => t.publish({ delayMs: HOUR_MS }) },
   Flow: {
     checks: FLOW_CHECKS,

@@ -35,8 +35,9 @@ describe.each([
     await t.ok('PATCH', path, { priority: 7 });
     await t.ok('POST', `${path}/signals`, { name: 'approved' });
     expect(await t.get(path)).toMatchObject({
-      id: '2-1',
+      id: '1-1',
       originalId: '1-1',
+      redrives: 2,
       topic: 'mails',
       dedupId,
       priority: 7,

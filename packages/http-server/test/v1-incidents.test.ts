@@ -118,9 +118,9 @@ describe('a search', () => {
     }
     await t.redrive({ to: 'mails' });
     for (const text of ['1-1', 'order-7']) {
-      expect(await search(t, { search: text })).toEqual(['2-1']);
+      expect(await search(t, { search: text })).toEqual(['1-1']);
       expect(await t.get(`topics/mails/messages?search=${text}`)).toMatchObject({
-        messages: [{ id: '2-1' }],
+        messages: [{ id: '1-1' }],
       });
     }
     expect(
@@ -227,7 +227,8 @@ describe('an operation on all topics', () => {
     const { changed, nextCursor: cursor } = await first();
     expect(changed).toBe(1);
     expect(await bulk(t, { ...body, cursor })).toMatchObject([{ changed: 1 }, { changed: 1 }]);
-    expect(await search(t, { state: 'dead' })).toEqual(['1-3', '2-2']);
+    expect(await search(t, { state: 'dead' })).toEqual(['1-1', '2-2']);
+    expect(await t.get('topics/orders/messages/1-1')).toMatchObject({ redrives: 1 });
   });
 
   it('continues with the other topics if one is deleted during its step', async () => {

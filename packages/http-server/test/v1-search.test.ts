@@ -154,7 +154,7 @@ describe('a bulk operation', () => {
     [
       { action: 'redrive', state: 'dead', search: 'declined' },
       1,
-      ['1-2 leased', '1-3 ready', '1-4 ready', '1-5 delayed', '1-6 ready'],
+      ['1-2 leased', '1-3 ready', '1-4 ready', '1-5 delayed', '1-1 ready'],
     ],
   ])('%j changes %i, and a dry run none', async (body, count, left) => {
     await using node = await startWithOrders();

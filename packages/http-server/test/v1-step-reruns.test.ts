@@ -52,7 +52,7 @@ describe.each([
       kind,
       recordedIn: 'orders',
     }));
-    expect(forgottenSteps).toEqual([{ id: isParked ? '3-2' : '1-1', steps }]);
+    expect(forgottenSteps).toEqual([{ id: '1-1', steps }]);
     expect(cascade).toEqual([
       { topic: 'mails', deleted: 1, failed: 0, redriven: isParked ? 0 : 1 },
       { topic: 'failed', deleted: 1, failed: 0, redriven: 0 },

@@ -165,7 +165,7 @@ def test_a_fan_out_can_exceed_one_request(topic: rrmq.Topic) -> None:
 def test_a_failed_child_rejects_its_parent_until_a_redrive(
     cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic, redrives_child: bool
 ) -> None:
-    target.start(lambda job: rrmq.Reject("broken") if job.id == job.original_id else "fixed")
+    target.start(lambda job: rrmq.Reject("broken") if job.redrives == 0 else "fixed")
     topic.start(lambda job: job.call("child", target, 1))
     id = topic.publish(1).id
     with pytest.raises(rrmq.JobFailed, match="broken"):
@@ -186,7 +186,7 @@ def test_a_caught_child_failure_survives_a_redrive_of_the_child(
             return job.wait_for_signal("go")
 
     reasons: list[str] = []
-    target.start(lambda job: rrmq.Reject("broken") if job.id == job.original_id else "fixed")
+    target.start(lambda job: rrmq.Reject("broken") if job.redrives == 0 else "fixed")
     topic.start(handle, idle=0)
     id = topic.publish(1).id
     until(lambda: reasons)

@@ -41,7 +41,7 @@ def test_a_message_shows_each_state_of_its_job(cluster: Cluster, topic: rrmq.Top
 
     cluster.api("POST", f"topics/{topic.name}/dead/redrive", ids=[bad])
     found = topic.message(bad)
-    assert (found.state, found.original_id) == ("ready", bad) and found.id != bad
+    assert (found.state, found.id, found.original_id, found.redrives) == ("ready", bad, bad, 1)
 
 
 @pytest.mark.anyio

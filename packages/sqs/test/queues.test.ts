@@ -223,6 +223,17 @@ describe('a move task', () => {
     });
   });
 
+  it('keeps the ID of each message', async () => {
+    const dead = await create();
+    const source = await create(dead.redriveAfter(1));
+    await fail(source, 'a');
+    const { MessageId } = await dead.one({ VisibilityTimeout: 0 });
+    await node.advance(1);
+    await node.sqs('StartMessageMoveTask', { SourceArn: dead.arn });
+    await node.advance(1);
+    expect(await source.one()).toMatchObject({ MessageId, Body: 'a' });
+  });
+
   it('keeps to its rate, runs alone and can be cancelled', async () => {
     const [dead, target] = [await create(), await create()];
     const input = {

@@ -217,7 +217,7 @@ function factsOf(message: StoredMessage, output: Output): Facts {
     ['name', output.isTable ? message.name : undefined],
     ['state', until === undefined ? state : `${state} until ${until}`],
     ['running for', output.isTable ? runningTimeOf(message) : undefined],
-    ['original id', message.originalId],
+    ['redrives', message.redrives?.toString()],
     ['current topic', message.topic],
     ['published', message.publishedAt],
     ['first delivered', message.firstDeliveredAt],

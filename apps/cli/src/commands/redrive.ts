@@ -66,7 +66,7 @@ continue when their cause completes. If only such flow steps match, the exit
 code is 1. It is also 1 if a topic is paused or full, but the jobs of the other
 topics are still moved.
 
-An ID can be a job's original ID, or "dedup:" followed by its deduplication ID.
+Instead of a job's ID, you can pass "dedup:" followed by its deduplication ID.
 If an ID is not a dead letter, the others are still moved, and the command exits
 with code 3.
 

@@ -35,7 +35,7 @@ export const ACTIONS = {
     suffix: '',
     done: 'Redrove',
     meaning:
-      'Redriven jobs leave the dead-letter queue and run again. Their original IDs keep working, and their recorded steps are kept.',
+      'Redriven jobs leave the dead-letter queue and run again. They keep their IDs and their recorded steps.',
   },
   replay: {
     label: 'Replay',

@@ -56,13 +56,6 @@ export function runMsOf({ state, startedAt, completedAt }: Listed): number | und
   return state === 'leased' ? Date.now() - Date.parse(startedAt) : undefined;
 }
 
-/**
- * Returns the ID for a lasting link to a message in its current topic. The original ID survives later redrives, but
- * works only in the topic that issued it.
- */
-export const lastingId = ({ id, originalId = id }: Listed): string =>
-  originalId.split('-')[0] === id.split('-')[0] ? originalId : id;
-
 export interface Page {
   readonly messages: readonly Listed[];
   readonly nextCursor: string | null;

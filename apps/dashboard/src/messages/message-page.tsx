@@ -46,8 +46,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           <p>
             The job may have been cancelled or discarded. An acked job is kept only within its
             topic's <a href={topicHref(name, { state: 'completed' })}>retention</a>. If the job was
-            redriven or moved, use the ID that it was published with, or{' '}
-            <a href={searchHref({ search: id })}>search all topics</a>.
+            moved to another topic, <a href={searchHref({ search: id })}>search all topics</a>.
           </p>
         </Empty>
       ) : (
@@ -56,9 +55,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
       {seen && (
         <>
           {seen.topic.isStale && <Stale />}
-          {seen.message.originalId !== undefined && seen.message.id !== id && (
-            <Whereabouts {...seen} />
-          )}
+          {seen.topic.name !== name && <Whereabouts {...seen} />}
           {seen.isGone ? (
             <p class="banner warn">
               This job is no longer in its topic. This page shows its last known state.
@@ -87,10 +84,10 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
   );
 }
 
-function Whereabouts({ message, topic }: Loaded) {
+function Whereabouts({ topic }: Loaded) {
   return (
     <p class="muted">
-      This job was redriven or moved, and continues as job {message.id} in{' '}
+      This job was redriven or moved, and continues in{' '}
       <a href={topicHref(topic.name)}>
         <Name text={topic.name} />
       </a>
@@ -201,7 +198,7 @@ function Fields({ message, topic }: Loaded) {
   const fields = {
     Name: jobName === undefined ? undefined : linkTo('attribute', `name=${jobName}`, jobName),
     State: <span class={`pill ${stateOf(message)}`}>{stateOf(message)}</span>,
-    'Original ID': message.origin ? undefined : message.originalId,
+    Redrives: message.redrives,
     Flow: flow && (
       <a href={flowHref(flow.id, flow.step)}>
         {flow.id} / <Name text={flow.step} />

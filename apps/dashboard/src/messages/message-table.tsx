@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatBytes, formatCount, formatDuration, plural } from '../format.ts';
 import { flowHref, messageHref, searchHref } from '../route.ts';
-import { type Listed, lastingId, runMsOf, stateOf } from './content.ts';
+import { type Listed, runMsOf, stateOf } from './content.ts';
 import { Moment } from './moment.tsx';
 import { InlineProgress } from './progress.tsx';
 import { firstLineOf } from './reason.tsx';
@@ -202,8 +202,8 @@ export function ResultTable({ messages }: { messages: readonly Listed[] }) {
           {messages.map(({ topic = '', ...row }) => (
             <tr key={row.id}>
               <th scope="row" class="name">
-                <a href={messageHref(topic, lastingId(row))}>
-                  <Name text={topic} /> <span class="unbroken">{lastingId(row)}</span>
+                <a href={messageHref(topic, row.id)}>
+                  <Name text={topic} /> <span class="unbroken">{row.id}</span>
                 </a>
               </th>
               {columns.map((column) => renderCell(column, { ...row, topic }))}

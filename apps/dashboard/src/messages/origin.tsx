@@ -26,12 +26,11 @@ export function Origin({ origin }: Pick<PeekedBody, 'origin'>) {
             <Name text={origin.topic} />
           </a>
         </dd>
-        <dt>Original ID</dt>
-        <dd>
-          {origin.copy ? <a href={messageHref(origin.topic, origin.id)}>{origin.id}</a> : origin.id}
-        </dd>
         <Pairs
           fields={{
+            'Original ID': origin.copy && (
+              <a href={messageHref(origin.topic, origin.id)}>{origin.id}</a>
+            ),
             'Original deduplication ID': origin.dedupId,
             Cause: origin.death && DEATHS[origin.death],
           }}

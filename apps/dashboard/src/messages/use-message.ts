@@ -4,7 +4,7 @@ import { freshnessOf, hasCode, messagePath, read, topicPath } from '../api.ts';
 import { type Attempt, attempt, fetchDiagnosis } from '../observations.ts';
 import { type Polled, changes, usePoll } from '../polling.ts';
 import { type StepList, type StepCache, fetchSteps } from '../steps/job-steps.ts';
-import { type Message, fetchMessage, fetchPage, lastingId } from './content.ts';
+import { type Message, fetchMessage, fetchPage } from './content.ts';
 
 export interface Loaded {
   readonly message: Message;
@@ -35,7 +35,8 @@ export function useMessage(name: string, id: string): Polled<Loaded> {
     try {
       const updated = known && !isRefresh ? await update(known, signal) : undefined;
       const found = updated ?? (await locate(name, reference.current, signal));
-      if (found.topic.name === name) reference.current = lastingId(found.message);
+      if (found.topic.name === name)
+        reference.current = found.message.originalId ?? found.message.id;
       loaded = await addDetails(found, cache, signal);
     } catch (error) {
       if (known === undefined || !hasCode(error, 'unknown-message')) throw error;
@@ -73,7 +74,7 @@ async function update(
     ...freshnessOf(topic, 'leader'),
   };
   const [next] = (await fetchPage(name, query, signal)).messages;
-  if (next?.id !== known.id) return undefined;
+  if (next?.sequence !== known.sequence) return undefined;
   const { bodyText, bodyBase64, contentType } = known;
   return {
     topic,

@@ -228,13 +228,13 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     await tab.page.getByRole('row', { name: /^photos \d+-1 ready/ }).waitFor();
   });
 
-  it('follows an original ID into a dead-letter topic', async () => {
+  it('follows a job into a dead-letter topic', async () => {
     await create('parked');
     await create('payments', { deadLetterTo: { topic: 'parked' } });
     const id = await publish('payments', {});
     await settle('payments', 'reject', { reason: 'Card declined' });
     await visit(`topics/payments/messages/${id}`);
-    await tab.sees(/continues as job \d+-1 in parked/);
+    await tab.sees(/continues in parked/);
     await region('Origin').getByText('Card declined').waitFor();
   });
 

@@ -172,7 +172,7 @@ withBrowser('The dashboard in a browser', () => {
     await tab.press('Redrive');
     await tab.confirm('Redrive');
     await tab.sees('Redrove 1 job.');
-    await tab.sees('continues as job 1-3');
+    await tab.sees('Redrives');
     await tab.press('Republish');
     const body = page.getByRole('dialog').getByLabel('Body');
     await body.fill((await body.inputValue()).replace('A-1042', 'A-1042b'));

@@ -305,14 +305,15 @@ describe('a durable job', () => {
     children.consume(() => failOnce('child'), { onError });
     await run(async (job) => [
       await job.step('id', () => job.id),
-      job.originalId,
+      job.id,
+      job.redrives,
       await job.call('c', children, 1),
     ]);
     await expect(result()).rejects.toThrow('The child of step "c" failed: Error: child');
     const { id, death } = await topic.message(JOB);
     expect(death?.reason).toBe('rejected');
     await topic.deadLetters.redrive();
-    expect(await topic.waitFor(id)).toEqual([id, id, 'child']);
+    expect(await topic.waitFor(id)).toEqual([id, id, 1, 'child']);
   });
 
   it('can catch the failure of a child', async () => {

@@ -40,7 +40,7 @@ const bulkFields = {
   ],
   ids: [
     messageIdsSchema.exactOptional(),
-    'Select only messages with these current IDs, original IDs or `dedup:` references.',
+    'Select only messages with these IDs or `dedup:` references.',
   ],
   search: [
     search.schema.exactOptional(),

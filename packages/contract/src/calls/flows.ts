@@ -83,10 +83,10 @@ const flowId = [anyString, 'Flow ID, such as `flow-12`.'] as const;
 const stepIdentity = {
   name: [anyString, 'Name of the step.'],
   topic: [anyString, 'Topic of the step.'],
-  id: [anyString, "ID of the step's current message."],
+  id: [anyString, "ID of the step's job."],
   originalId: [
     anyString.exactOptional(),
-    'ID that the step was published with, if it has been redriven or moved since.',
+    'Equals `id`. Present if the job has been redriven or moved.',
   ],
 } as const;
 

@@ -47,17 +47,24 @@ export const crashesField = [
 export const messageFields = {
   id: [
     anyString,
-    'Unique message ID, made of the topic number and the `sequence`. IDs are never reused.',
+    'ID that the job was published with. It stays the same through redrives and moves, and is never reused.',
   ],
   originalId: [
     anyString.exactOptional(),
-    'ID that the job was published with, if it has been redriven or moved since. That ID keeps working in the topic that the job was published to.',
+    'Equals `id`. Present if the job has been redriven or moved.',
+  ],
+  redrives: [
+    integer.exactOptional(),
+    'Number of times that the job has been redriven or moved, except by `deadLetterTo`. Omitted if it is 0.',
   ],
   originalPublishedAt: [
     timeSchema.exactOptional(),
     'Time at which the job was first published, if it has been redriven or moved since.',
   ],
-  sequence: [integer, "Position in the topic's publish order, starting at 1."],
+  sequence: [
+    integer,
+    "Position in the topic's publish order, starting at 1. A redrive or a move changes it.",
+  ],
   body: [z.unknown().exactOptional(), 'Message body, if `contentType` is `application/json`.'],
   bodyBase64: [
     anyString.exactOptional(),
@@ -90,7 +97,7 @@ export const messageFields = {
   origin: [
     object({
       topic: [anyString, 'Topic that the message came from last.'],
-      id: [anyString, 'ID of the message before its first move.'],
+      id: [anyString, 'ID of the job or, for a copy, of its original.'],
       publishedAt: [timeSchema, 'Time the message was first published.'],
       deliveries: [integer, 'Number of deliveries in all earlier topics.'],
       firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
@@ -228,7 +235,7 @@ export const messageIdsSchema = z
 export const redriveBodySchema = strictObject({
   ids: [
     messageIdsSchema.exactOptional(),
-    'Current IDs, original IDs or `dedup:` references of the dead letters to redrive. Default: all dead letters, oldest first.',
+    'IDs or `dedup:` references of the dead letters to redrive. Default: all dead letters, oldest first.',
   ],
   max: [wholeNumber(1).exactOptional(), 'Maximum number of dead letters to redrive.'],
   to: [
@@ -466,7 +473,7 @@ export const messageEndpoints = {
     title: 'Redrive dead letters',
     summary: 'Republishes messages from the dead-letter queue.',
     notes:
-      'The messages go to the end of the topic. Each gets a new `id`, and the ID that it was published with keeps working. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
+      'The messages go to the end of the topic, and keep their IDs. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

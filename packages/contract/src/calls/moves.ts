@@ -54,7 +54,7 @@ export const moveEndpoints = {
     summary:
       'Moves the ready messages of a topic in the background, usually out of a dead-letter topic.',
     notes:
-      'The messages get new IDs and have no `origin`. The task moves at most `total` messages, and fails at the first message that its target cannot accept. That message stays in this topic. A topic runs one task at a time.\n\nA client token also needs the `receive` scope on this topic and the `publish` scope on the target. Without `to`, it needs `publish:*`, because a message can return to any topic.',
+      'The messages keep their IDs, and have no `origin`. The task moves at most `total` messages, and fails at the first message that its target cannot accept. That message stays in this topic. A topic runs one task at a time.\n\nA client token also needs the `receive` scope on this topic and the `publish` scope on the target. Without `to`, it needs `publish:*`, because a message can return to any topic.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],

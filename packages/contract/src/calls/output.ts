@@ -71,7 +71,7 @@ const jobOutputSchema = strictObject({
 
 const EVENTS = `| Event | Data |
 | --- | --- |
-| \`job\` | The original \`id\` of the job. This is the first event. |
+| \`job\` | The \`id\` of the job. This is the first event. |
 | \`output\` | A \`value\`, with its \`step\`, \`attempt\`, \`section\`, \`cursor\` and the time \`at\` which it was stored. |
 | \`superseded\` | The \`section\` whose values a later run replaces, with its \`step\` and \`attempt\`, and a \`cursor\`. |
 | \`truncated\` | A \`cursor\`. Values were dropped at this point. |

@@ -263,13 +263,13 @@ export const jobStepSchema = object({
   ],
   child: [
     object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),
-    'The current message of a `call`.',
+    'The child job of a `call`, with the topic that holds it now.',
   ],
   reason: [anyString.exactOptional(), 'Why the step failed.'],
   failures: [integer.exactOptional(), 'The `attempt` of the latest failed run of a function.'],
   failedIn: [
     object({ id: anyString, attempt: integer }).exactOptional(),
-    'The message ID and the attempt of the job when the function last failed.',
+    'The ID and the attempt of the job when the function last failed. Omitted if the job has been redriven or moved since, which restarts the count of failures.',
   ],
   attempts: [
     z
@@ -307,7 +307,7 @@ export const forgottenStepsField = [
   z
     .array(
       object({
-        id: [anyString, 'Current ID of the job.'],
+        id: [anyString, 'ID of the job.'],
         steps: z.array(
           object({ name: anyString, kind: z.enum(kinds), recordedIn: anyString.exactOptional() }),
         ),
@@ -321,7 +321,7 @@ export const lastOrder = [integer, "Highest `order` among the job's steps, or 0.
 
 export const REVISION = "A number that rises with every change of any of the job's steps.";
 export const HISTORY =
-  'Identifies the history of the cluster. It changes with a restore or a forced new cluster. Revisions of different histories are not comparable.';
+  'Identifies the history of the steps. It changes with a restore, a forced new cluster, and a redrive or a move of the job. Revisions of different histories are not comparable.';
 
 export const stepChangesSchema = object({
   history: [anyString, HISTORY],

@@ -1,7 +1,12 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
 import { messageId } from '@rrmq/queue';
-import { type JobFields, explainDroppedResult, isDroppedResult } from '@rrmq/queue/internal';
+import {
+  type JobFields,
+  countRedrives,
+  explainDroppedResult,
+  isDroppedResult,
+} from '@rrmq/queue/internal';
 import { overridesBody } from './retry-fields.ts';
 import { typedAttributesBody } from './typed-attributes.ts';
 
@@ -27,7 +32,7 @@ export function storedText(name: 'result' | 'progress', json: Buffer | undefined
     : `,"${name}":${json.toString()}`;
 }
 
-/** Serializes the options, the typed attributes, the flow and the original IDs of a message. */
+/** Serializes the options, the typed attributes, the flow and the identity of a message. */
 export function jobText(job: JobFields): string {
   const { original, replayOf } = job.links ?? {};
   const { step = replayOf, dedupUntil } = job;
@@ -38,6 +43,7 @@ export function jobText(job: JobFields): string {
   };
   const ids = original && {
     originalId: messageId(original.topicNumber, original.sequence),
+    redrives: countRedrives(job) || undefined,
     dedupId: original.dedupId,
   };
   const typedAttributes = job.typedAttributes && typedAttributesBody(job.typedAttributes);

@@ -1,13 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
 import type { WorkerBody } from '@rrmq/contract/internal';
-import {
-  type Delivery,
-  type Message,
-  type QueueView,
-  type Settlement,
-  messageId,
-} from '@rrmq/queue';
+import type { Delivery, Message, QueueView, Settlement } from '@rrmq/queue';
 import {
   type DeliveryRun,
   MESSAGES_PER_COMMAND_MAX,
@@ -16,6 +10,7 @@ import {
   rangeOfToken,
 } from '@rrmq/queue/internal';
 import type { Group } from '@rrmq/raft';
+import { findJobId } from '../json/job-ids.ts';
 import { timeText } from '../json/message-text.ts';
 import { clientAddressOf } from '../wire/hop-headers.ts';
 import { preference } from '../wire/preference.ts';
@@ -356,7 +351,8 @@ export class Workers {
       for (let { sequence } = holding; sequence < holding.sequence + holding.count; sequence += 1) {
         if (!this.#isLeased(work, sequence, holding)) continue;
         found.held += 1;
-        if (found.ids.length < IDS_MAX) found.ids.push(messageId(work.number, sequence));
+        if (found.ids.length < IDS_MAX)
+          found.ids.push(findJobId(this.#options.queue, work.number, sequence));
       }
       checked += holding.count;
       if (checked >= BATCH_LEASES) checked = await setImmediate(0);

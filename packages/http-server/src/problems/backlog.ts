@@ -1,7 +1,8 @@
 // Explains why ready messages are not delivered. The diagnoses of a topic and of a job share these rules.
 import type { Diagnosis } from '@rrmq/contract/internal';
-import { type TopicStats, type TopicView, messageId } from '@rrmq/queue';
+import type { TopicStats, TopicView } from '@rrmq/queue';
 import { type BlockedKey, IN_FLIGHT_MAX } from '@rrmq/queue/internal';
+import { findJobId } from '../json/job-ids.ts';
 import { timeText } from '../json/message-text.ts';
 import { logTimeOf } from '../node/serving-node.ts';
 import { quote } from '../replies/error-text.ts';
@@ -121,7 +122,7 @@ export function pointAt(
   if (sequence === undefined || !grant.may('read', topic.name)) return {};
   const { state, until } = node.queue.message(topic.name, sequence) ?? {};
   return {
-    messageId: messageId(topic.number, sequence),
+    messageId: findJobId(node.queue, topic.number, sequence),
     ...(state === 'delayed' && until !== undefined && { until: timeText(until, node.queue) }),
   };
 }

@@ -1,7 +1,7 @@
 // Applies the rule for jobs that have been ready for too long. See `docs/operate/problems.md`.
 import { type Diagnosis, durationText } from '@rrmq/contract/internal';
-import { messageId } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
+import { findJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';
 import { explainKey, explainPause, explainTopicLimit } from './backlog.ts';
 import type { Examined, Finding } from './finding.ts';
@@ -40,7 +40,7 @@ export function findLongWait(examined: Examined): Finding | undefined {
       topics: [topic.name],
       fields: {
         ...describe(true),
-        messageId: messageId(topic.number, oldest.sequence),
+        messageId: findJobId(queue, topic.number, oldest.sequence),
         jobs: { topic: topic.name, state: 'ready' },
       },
     },

@@ -1,6 +1,6 @@
 // Finds the topics whose jobs do not get in or do not get done, for reasons other than failures.
 import { durationText } from '@rrmq/contract/internal';
-import { messageId } from '@rrmq/queue';
+import { findJobId, getJobId } from '../json/job-ids.ts';
 import { nameOf } from '../observations/workers.ts';
 import { findCause } from '../reasons/reason-groups.ts';
 import { quote } from '../replies/error-text.ts';
@@ -156,7 +156,7 @@ function findBlockedKey(examined: Examined): Finding | undefined {
   if (holder.state === 'leased' && examined.now - (holder.history.at(-1)?.at ?? 0) > 3 * DEPLOY_MS)
     return undefined;
   const { key } = blocked;
-  const id = messageId(topic.number, blocked.holder);
+  const id = getJobId(queue, topic.number, holder.message);
   const summarize = (subject: string): string =>
     `${subject} of topic ${quote(topic.name)} is blocked by a failing job, which holds back ${formatCount(blocked.ready, 'ready job')}.`;
   return {
@@ -196,7 +196,7 @@ function findStuckJob(examined: Examined): Finding | undefined {
   });
   const [oldest] = stuck.toSorted((a, b) => a.activeAt - b.activeAt);
   if (oldest === undefined) return undefined;
-  const id = messageId(topic.number, oldest.sequence);
+  const id = findJobId(node.queue, topic.number, oldest.sequence);
   const subject =
     stuck.length === 1
       ? 'A job is'

@@ -1,10 +1,12 @@
 // Decides which group a failure belongs to. Listing a group and selecting it both use `findCause`, so they agree.
 import { createHash } from 'node:crypto';
 import { SEARCH_BYTES_MAX } from '@rrmq/contract';
+import type { Versioned } from '@rrmq/contract/features';
 import type { DeadReason } from '@rrmq/contract/internal';
-import { type QueueView, type TopicView, messageId } from '@rrmq/queue';
-import type { PeekedMessage } from '@rrmq/queue/internal';
+import type { QueueView, TopicView } from '@rrmq/queue';
+import type { JobId, PeekedMessage } from '@rrmq/queue/internal';
 import { explainFatalFailure, explainOrigin } from '../json/death-reason.ts';
+import { toJobId } from '../json/job-ids.ts';
 import { type Clocks, timeText } from '../json/message-text.ts';
 import { toPattern } from './reason-patterns.ts';
 import { summarizeReason } from './reason-summary.ts';
@@ -72,8 +74,8 @@ export class ReasonGroup {
   lastAt = 0;
   /** The line that all of the dead letters share, or else their pattern. */
   #reason: string | undefined;
-  #lastId = '';
-  #lastSequence = 0;
+  #last: JobId = { topicNumber: 0, sequence: 0 };
+  #lastOriginal: JobId | undefined;
   /** The number of parked jobs in each dead-letter topic. */
   readonly #parked = new Map<string, number>();
   readonly #names = new Map<string, number>();
@@ -89,10 +91,10 @@ export class ReasonGroup {
     // The topic that a parked job failed in knows the job by its original ID.
     const original = isParked ? message.job?.links?.original : undefined;
     const { topicNumber = holder.number, sequence = message.sequence } = original ?? {};
-    if (at > this.lastAt || (at === this.lastAt && sequence > this.#lastSequence)) {
+    if (at > this.lastAt || (at === this.lastAt && sequence > this.#last.sequence)) {
       this.lastAt = at;
-      this.#lastSequence = sequence;
-      this.#lastId = messageId(topicNumber, sequence);
+      this.#last = { topicNumber, sequence };
+      this.#lastOriginal = message.job?.links?.original;
     }
     if (isParked) this.#parked.set(holder.name, (this.#parked.get(holder.name) ?? 0) + 1);
     this.#countName(message.attributes.find(([attribute]) => attribute === 'name')?.[1]);
@@ -105,15 +107,15 @@ export class ReasonGroup {
     if (count > 0 || this.#names.size < NAMES_COUNTED_MAX) this.#names.set(name, count + 1);
   }
 
-  describe(clocks: Clocks): DeadReason {
+  describe(queue: Clocks & Versioned): DeadReason {
     const names = Array.from(this.#names, ([name, count]) => ({ name, count }))
       .toSorted((a, b) => b.count - a.count)
       .slice(0, NAMES_SHOWN_MAX);
     return {
       reason: this.#reason ?? '',
       count: this.count,
-      lastAt: timeText(this.lastAt, clocks),
-      exampleId: this.#lastId,
+      lastAt: timeText(this.lastAt, queue),
+      exampleId: toJobId(queue, this.#last, this.#lastOriginal),
       ...(names.length > 0 && { names }),
       ...(this.#parked.size > 0 && {
         parked: Array.from(this.#parked, ([topic, count]) => ({ topic, count })),

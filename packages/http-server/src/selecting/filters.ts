@@ -3,12 +3,12 @@ import { isUtf8 } from 'node:buffer';
 import type { Attributes, QueueView } from '@rrmq/queue';
 import { type PeekRange, type PeekedMessage, toLogTime } from '@rrmq/queue/internal';
 import { explainFatalFailure } from '../json/death-reason.ts';
+import { idText } from '../json/job-ids.ts';
 import { findCause, findLabel, lastReason } from '../reasons/reason-groups.ts';
 import { withAnyCode } from '../reasons/reason-patterns.ts';
 import { withoutFrames } from '../reasons/reason-summary.ts';
 import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
 import type { Input } from '../request/handler-types.ts';
-import { idText } from './job-lookup.ts';
 import { unescapeJson } from './json-escapes.ts';
 
 type Query = Input<'exportMessages'>['query'];
@@ -116,13 +116,13 @@ export function containing(search: string): (text?: string) => boolean {
 export const hasAttribute = (attributes: Attributes, wanted: string): boolean =>
   attributes.some(([name, value]) => wanted === name || wanted === `${name}=${value}`);
 
-/** Returns whether `text` is the current or the original ID of a message. */
+/** Returns whether `text` is the ID of a job, or of one of its messages. */
 export const hasId = (
   { message: { sequence, job } }: PeekedMessage,
   topicNumber: number,
   text: string,
 ): boolean =>
-  [{ topicNumber, sequence }, job?.links?.original, job?.origin].some(
+  [{ topicNumber, sequence }, job?.links?.original, job?.links?.formerId, job?.origin].some(
     (id) => id !== undefined && idText(id) === text,
   );
 

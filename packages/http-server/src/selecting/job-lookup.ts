@@ -1,8 +1,8 @@
 // Resolves the ID in a request to the job's current message, which a redrive or a move may have put in another topic.
 import { KEY_BYTES_MAX } from '@rrmq/contract';
 import { DEDUP_PREFIX } from '@rrmq/contract/internal';
-import { type QueueResult, type QueueView, messageId } from '@rrmq/queue';
-import type { FoundJob, JobId, PlainCommand } from '@rrmq/queue/internal';
+import type { QueueResult, QueueView } from '@rrmq/queue';
+import { type FoundJob, type JobId, type PlainCommand, isParked } from '@rrmq/queue/internal';
 import { forbidden } from '../access/guard.ts';
 import { ErrorReply } from '../replies/reply.ts';
 import type { Call, MaybeReply } from '../request/call.ts';
@@ -37,10 +37,10 @@ export const currentIdOf = ({ topicNumber, peeked }: FoundJob): JobId => ({
 export const originalIdOf = (found: FoundJob): JobId =>
   found.peeked.message.job?.links?.original ?? currentIdOf(found);
 
-export const idText = ({ topicNumber, sequence }: JobId): string =>
-  messageId(topicNumber, sequence);
-
-/** Finds a job that was published to `topic`, or that is in `topic` now. With `withRecent`, it may have just been removed. */
+/**
+ * Finds a job that was published to `topic`, that is in `topic` now, or that `topic` has moved to a dead-letter topic.
+ * With `withRecent`, the job may have just been removed.
+ */
 export function lookUpJob(
   queue: QueueView,
   topic: string,
@@ -50,9 +50,12 @@ export function lookUpJob(
   const { jobs } = queue;
   const dedupId = parseDedupId(reference);
   const id = dedupId === undefined ? parseMessageId(reference) : jobs.idOf(topic, dedupId);
-  const found = id && (jobs.find(id) ?? (withRecent ? jobs.recent(id) : undefined));
+  const found = id && (jobs.find(id, topic) ?? (withRecent ? jobs.recent(id) : undefined));
   const number = queue.topic(topic)?.number;
-  return id?.topicNumber === number || found?.topicNumber === number ? found : undefined;
+  if (found === undefined || id?.topicNumber === number || found.topicNumber === number)
+    return found;
+  const { job } = found.peeked.message;
+  return isParked(found.topicNumber, job) && job?.origin?.topic === topic ? found : undefined;
 }
 
 /** Looks up the job in the request's path for reading. */

@@ -1,7 +1,7 @@
 // Continues a job in a new message after a redrive or a move. See `docs/reference/semantics/jobs.md#job-identity`.
 import { has } from '@rrmq/contract/features';
 import { incomingOf } from '../message/incoming-message.ts';
-import { type JobId, withLinks } from '../message/job-fields.ts';
+import { type JobId, type JobLinks, withLinks } from '../message/job-fields.ts';
 import type { Lifetime, Message } from '../message/message.ts';
 import type { Attempt } from '../state/jobs/attempts.ts';
 import { hasBegun } from '../state/jobs/begun-jobs.ts';
@@ -19,6 +19,8 @@ import { addMessage } from './transitions.ts';
 interface Rerun {
   /** The previous message, which the caller has removed, with the job fields that the new message gets. */
   readonly message: Message;
+  /** The job's number of redrives, including this one if it counts. */
+  readonly redrives: number;
   readonly attempt: Attempt | undefined;
   readonly timing?: PendingTiming | undefined;
   /** Whether the job waits until its dead children have been redriven. */
@@ -36,18 +38,27 @@ export function addRerun(state: QueueState, topic: Topic, target: Topic, rerun: 
   const original = has(state, 'jobIdentity') ? identityOf(topic.number, message) : undefined;
   const { publishedAt = message.publishedAt } = message.job?.links ?? {};
   const kept = has(state, 'portableSteps') && { publishedAt };
-  const job = original ? withLinks(message.job, { original, ...kept }) : message.job;
+  const counted = has(state, 'stableIds') && toStableLinks(topic, rerun);
+  const job = original ? withLinks(message.job, { original, ...kept, ...counted }) : message.job;
   const incoming = incomingOf({ ...message, job, dedupId: undefined, ...timing });
   const waits = rerun.waits === true || isForgetting(state, attempt);
   addMessage(state, target, incoming, { waits, lifetime });
   if (job?.step !== undefined) reopenStep(state, job.step, target, job);
   if (original === undefined) return;
   noteLocation(state, original, target);
+  if (job?.links?.formerId !== undefined) noteLocation(state, job.links.formerId, target);
   const { progress, ownFlow } = attempt ?? {};
   if (progress !== undefined) state.attempts.update(target, target.lastSequence, { progress });
   if (ownFlow === undefined) return;
   state.attempts.update(target, target.lastSequence, { ownFlow });
   reopenStep(state, { flow: ownFlow, position: 0 }, target, job);
+}
+
+/** A message that was moved without `stableIds` has been shown with its own ID, which must keep working. */
+function toStableLinks({ number: topicNumber }: Topic, { message, redrives }: Rerun): JobLinks {
+  const { links } = message.job ?? {};
+  const wasShown = links?.original !== undefined && links.redrives === undefined;
+  return { redrives, ...(wasShown && { formerId: { topicNumber, sequence: message.sequence } }) };
 }
 
 /** Decides which steps a durable job has in the topic that it is about to enter. */
@@ -64,7 +75,7 @@ export function moveSteps(state: QueueState, attempt: Attempt | undefined, move:
   writer?.save();
 }
 
-/** Lets the topic that a job was published to find the job in `target`. */
+/** Lets the topic that issued an ID of a job find the job in `target`. */
 function noteLocation(state: QueueState, { topicNumber }: JobId, target: Topic): void {
   const home = topicByNumber(state, topicNumber);
   if (home === undefined || home === target) return;

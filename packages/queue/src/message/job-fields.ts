@@ -114,6 +114,10 @@ export interface JobLinks {
   readonly original?: JobIdentity;
   /** The log time at which the job was published. It accompanies `original`, from the first move with `portableSteps`. */
   readonly publishedAt?: number;
+  /** Number of redrives and moves, without those by `deadLetterTo`. It accompanies `original`, from the first move with `stableIds`. */
+  readonly redrives?: number;
+  /** The ID that the job was last shown with before `stableIds`, if that was neither `original` nor the ID of this message. */
+  readonly formerId?: JobId;
   /** The name of the schedule that caused the job, directly or through other jobs. */
   readonly schedule?: string;
   /** The flow step that this message is a replay of. */
@@ -181,6 +185,8 @@ const LINKS = flagged<JobLinks>({
   replayOf: optional(4, STEP_REF),
   ownFlow: optional(8, u64From(1)),
   publishedAt: optional(16, U64),
+  redrives: optional(32, U64),
+  formerId: optional(64, struct<JobId>(JOB_ID)),
 });
 
 const DEAD_COPY = struct<DeadCopy>({
@@ -254,6 +260,7 @@ export function messagesFeature(messages: Messages): Feature {
     if (job.origin && Buffer.byteLength(job.origin.reason) > REASON_BYTES_MAX)
       newest = newerFeature(newest, 'longOriginReasons');
     if (job.links?.publishedAt !== undefined) newest = newerFeature(newest, 'portableSteps');
+    if (job.links?.redrives !== undefined) newest = newerFeature(newest, 'stableIds');
     for (const [name, feature] of FIELD_FEATURES) {
       if (job[name] !== undefined) newest = newerFeature(newest, feature);
     }
@@ -277,6 +284,16 @@ export const withLinks = (job: JobFields | undefined, links: JobLinks): JobField
 export const isParked = (topicNumber: number, job: JobFields | undefined): boolean =>
   job?.origin !== undefined &&
   (job.origin.topicNumber !== topicNumber || job.origin.deliveries === 0);
+
+/** Returns how often a job has been redriven or moved. Without a stored count, it returns the lowest number that is certain. */
+export function countRedrives(job: JobFields | undefined): number {
+  const { original, redrives } = job?.links ?? {};
+  if (original === undefined || redrives !== undefined) return redrives ?? 0;
+  const { origin } = job ?? {};
+  const isFirstMove =
+    origin?.topicNumber === original.topicNumber && origin.sequence === original.sequence;
+  return isFirstMove ? 0 : 1;
+}
 
 /** Returns the job fields of a new job that is made from a unique one, and does not have its dedup ID. */
 export function withoutUniqueness(job: JobFields | undefined): JobFields | undefined {

@@ -2,7 +2,7 @@ import { type BytePiece, pieceOf } from '../bytes/byte-writer.ts';
 import { BYTES_PER_UNIT, PackedMap } from '../collections/packed-map.ts';
 import type { JobId } from '../message/job-fields.ts';
 import type { Message } from '../message/message.ts';
-import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
+import { Term, dedupTermsOf, earlierIdTermsOf, identityOf } from '../state/jobs/job-index.ts';
 import type { FlowSnapshot, Removal } from '../views/job-view.ts';
 import type { Death, Ending } from '../views/queue-view.ts';
 
@@ -86,9 +86,8 @@ export class RecentOutcomes {
   ): void {
     const { topic, topicNumber, end, record } = job;
     const identity = identityOf(topicNumber, message);
-    const terms = [Term.id(identity), ...dedupTermsOf(identity)];
-    if (message.job?.links?.original)
-      terms.push(Term.id({ topicNumber, sequence: message.sequence }));
+    const terms = [Term.id({ topicNumber, sequence: message.sequence }), ...dedupTermsOf(identity)];
+    terms.push(...earlierIdTermsOf(message.job));
     this.#count(at, record.length + terms.length * OVERHEAD_BYTES);
     const endJson = end === 'completed' ? '' : JSON.stringify(end);
     const bytesMax = JOB_BYTES + BYTES_PER_UNIT * (topic.length + endJson.length) + record.length;

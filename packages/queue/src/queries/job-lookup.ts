@@ -1,11 +1,12 @@
 // Finds a job by the ID or the dedup ID that it was published with, wherever it is now.
 import { ByteReader } from '../bytes/byte-reader.ts';
-import type { JobId, JobIdentity } from '../message/job-fields.ts';
+import type { JobId, JobIdentity, JobLinks } from '../message/job-fields.ts';
+import { jobFieldsIn } from '../message/message-encoding.ts';
 import { readable } from '../observations/write-only.ts';
 import { readCompleted } from '../state/jobs/completed-page.ts';
 import { findRerunWith, findUnique } from '../state/jobs/dedup-holders.ts';
 import type { Read } from '../state/jobs/flows-view.ts';
-import { Term, dedupTermsOf, identityOf } from '../state/jobs/job-index.ts';
+import { Term, dedupTermsOf, earlierIdTermsOf, identityOf } from '../state/jobs/job-index.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { Removal } from '../views/job-view.ts';
@@ -22,7 +23,8 @@ import { describeCompleted, peekMessage } from './peeking.ts';
 const CANDIDATES_MAX = 16;
 
 export const jobsViewOf = (state: QueueState, read: Read): JobsView => ({
-  find: (id) => read(() => findJob(state, id)),
+  find: (id, near) => read(() => findJob(state, id, near)),
+  linksOf: (message) => read(() => findLinks(state, message)),
   recent: (id) => findRecent(state, Term.id(id)),
   ending: (id) => read(() => findEnding(state, id)),
   endedFlow: (id) => readable(state.recentOutcomes).endedFlow(id),
@@ -39,32 +41,50 @@ const locationsOf = (state: QueueState, home: Topic): Topic[] => [
   ...(home.index?.movedTo ?? []).flatMap((number) => topicByNumber(state, number) ?? []),
 ];
 
-const termsOf = (identity: JobIdentity): string[] => [
-  Term.id(identity),
+/** Returns a topic and its dead-letter topic. */
+function surroundingsOf({ topics }: QueueState, name: string | undefined): Topic[] {
+  const topic = name === undefined ? undefined : topics.get(name);
+  const holder = topics.get(topic?.settings.deadLetterTo?.topic ?? '');
+  return [topic, holder].filter((each) => each !== undefined);
+}
+
+const dedupTermsFor = (identity: JobIdentity): string[] => [
   ...dedupTermsOf(identity),
   ...(identity.dedupId === undefined ? [] : [Term.unique(identity.topicNumber, identity.dedupId)]),
 ];
 
-/** Returns the newest message in a topic whose original ID or dedup ID is `term`. */
+/** Returns the newest message in a topic whose earlier ID or dedup ID is `term`. */
 function findIndexed(state: QueueState, topic: Topic, term: string): PeekedMessage | undefined {
   let left = CANDIDATES_MAX;
   for (const sequence of topic.index === undefined ? [] : state.jobIndex.find(topic.slot, term)) {
     const peeked = peekMessage(topic, sequence, state);
-    const identity = peeked && identityOf(topic.number, peeked.message);
-    if (identity && termsOf(identity).includes(term)) return peeked;
+    const { message } = peeked ?? {};
+    const terms = message && [
+      ...earlierIdTermsOf(message.job),
+      ...dedupTermsFor(identityOf(topic.number, message)),
+    ];
+    if (terms?.includes(term) === true) return peeked;
     if ((left -= 1) === 0) break;
   }
   return undefined;
 }
 
-function findJob(state: QueueState, id: JobId): FoundJob | undefined {
+function findJob(state: QueueState, id: JobId, near: string | undefined): FoundJob | undefined {
   const home = topicByNumber(state, id.topicNumber);
-  for (const topic of home === undefined ? [] : locationsOf(state, home)) {
+  for (const topic of home === undefined ? surroundingsOf(state, near) : locationsOf(state, home)) {
     const own = topic === home ? peekMessage(topic, id.sequence, state) : undefined;
     const peeked = own ?? findIndexed(state, topic, Term.id(id));
     if (peeked !== undefined) return { topic: topic.name, topicNumber: topic.number, peeked };
   }
   return undefined;
+}
+
+function findLinks(state: QueueState, { topicNumber, sequence }: JobId): JobLinks | undefined {
+  const topic = topicByNumber(state, topicNumber);
+  if (topic?.index === undefined) return undefined;
+  const run = topic.live.find(sequence);
+  if (run === undefined) return peekMessage(topic, sequence, state)?.message.job?.links;
+  return state.jobIndex.isLinked(topic, sequence) ? jobFieldsIn(run.head())?.links : undefined;
 }
 
 function findByDedupId(state: QueueState, name: string, dedupId: string): JobId | undefined {

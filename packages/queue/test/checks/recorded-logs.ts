@@ -126,6 +126,8 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
         if (has(machine, 'jobIdentity')) hashText(hash, JSON.stringify(page.map(linksOf)));
         if (has(machine, 'portableSteps'))
           for (const { message } of page) hash.add(message.job?.links?.publishedAt ?? 0);
+        if (has(machine, 'stableIds'))
+          for (const { message } of page) hash.add(message.job?.links?.redrives ?? 0);
       }
     }
   }

@@ -290,7 +290,11 @@ function tellDependents(state: ReferenceState, step: ModelStep, verb: string | u
   const { flow, name, topic, held, hasFailed } = step;
   if (hasFailed && verb !== undefined) return;
   step.hasFailed ||= verb !== undefined;
-  const id = messageId(topic.number, held.message.sequence);
+  const shown = has(state, 'stableIds') ? step.original : undefined;
+  const id = messageId(
+    shown?.topicNumber ?? topic.number,
+    shown?.sequence ?? held.message.sequence,
+  );
   const failure = verb && `Dependency "${name}" (message ${id}) ${verb}.`;
   const position = flow.steps.indexOf(step);
   for (const dependent of flow.steps.filter(({ after }) => after.includes(position))) {

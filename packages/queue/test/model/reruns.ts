@@ -1,7 +1,12 @@
 // Continues a job in a new message after a redrive or a move.
 import { has } from '@rrmq/contract/features';
 import type { Redrive } from '../../src/commands/redrive.ts';
-import { type JobFields, isParked, withLinks } from '../../src/message/job-fields.ts';
+import {
+  type JobFields,
+  type JobLinks,
+  isParked,
+  withLinks,
+} from '../../src/message/job-fields.ts';
 import { type Refused, refused } from '../../src/results/result.ts';
 import { charge } from './budget.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
@@ -49,7 +54,9 @@ export function rerun(
   from.counts.redriven += 1;
   const original = has(state, 'jobIdentity') ? originalOf(from.number, held.message) : undefined;
   const first = has(state, 'portableSteps') && { publishedAt: held.message.publishedAt };
-  const job = original ? withLinks(fields, { ...first, ...fields?.links, original }) : fields;
+  const counted = has(state, 'stableIds') && countRerun(from, held, isFailure);
+  const links = original && { ...first, ...fields?.links, original, ...counted };
+  const job = links ? withLinks(fields, links) : fields;
   const added = to.addAgain({ ...held.message, job }, state.at, ageMs, statusAfter(state, held));
   if (hasBegun(state, held)) setTtl(state, added, undefined);
   else if (held.status.state === 'dead')
@@ -64,6 +71,19 @@ export function rerun(
     setStatus(state, step, 'live', isParked(to.number, job) ? 'dead-letter-topic' : undefined);
   }
   return added;
+}
+
+function countRerun(from: ReferenceTopic, { message }: ModelMessage, isFailure = false): JobLinks {
+  const { links: { original, redrives } = {}, origin } = message.job ?? {};
+  const added = isFailure ? 0 : 1;
+  if (original === undefined || redrives !== undefined)
+    return { redrives: (redrives ?? 0) + added };
+  // Earlier versions kept no count. The job was redriven at least once, unless it failed in its first message.
+  const hasOnlyFailed =
+    [origin?.topicNumber, origin?.sequence].join() ===
+    [original.topicNumber, original.sequence].join();
+  const formerId = { topicNumber: from.number, sequence: message.sequence };
+  return { redrives: (hasOnlyFailed ? 0 : 1) + added, formerId };
 }
 
 function statusAfter(state: ReferenceState, held: ModelMessage): MessageStatus {

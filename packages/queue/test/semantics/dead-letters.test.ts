@@ -68,6 +68,7 @@ describeRules('a redrive', (start) => {
         ...before,
         job: {
           links: {
+            redrives: 1,
             original: { topicNumber: 1, sequence: 1, dedupId: 'd' },
             publishedAt: t.at - 1000,
           },

@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { FEATURES } from '@rrmq/contract/features';
 import { describeRules } from '../support/script.ts';
 
 const REDRIVE = { kind: 'redrive', topic: 't' } as const;
@@ -66,6 +67,36 @@ describeRules('a job', (start) => {
       expect(t.pass(5000).publish(JOB)).toMatchObject({ repeated });
     },
   );
+
+  it('counts its redrives and moves, but not the move to a dead-letter topic', async () => {
+    const t = await start();
+    t.create('u');
+    t.bury('job');
+    t.run(REDRIVE);
+    expect(t.message('job').message.job?.links?.redrives).toBe(1);
+    t.create('v', { deadLetterTo: { topic: 'u', restartTtl: false } });
+    t.run({ kind: 'start-move', topic: 't', to: 'v' });
+    t.advance();
+    t.receive(1, { topic: 'v' });
+    t.settle({ action: 'reject', token: t.delivery('job').token }, 'v');
+    const { redrives, formerId } = t.message('job', 'u').message.job?.links ?? {};
+    expect([redrives, formerId]).toEqual([2, undefined]);
+  });
+
+  it('keeps the ID that it was shown with below version 25', async () => {
+    const t = await start({}, FEATURES.stableIds - 1);
+    t.bury('job');
+    t.run(REDRIVE);
+    expect(t.message('job').message.job?.links?.redrives).toBeUndefined();
+    t.run({ kind: 'raise-version', version: FEATURES.stableIds });
+    for (const redrives of [2, 3]) {
+      t.receive();
+      t.reject('job');
+      t.run(REDRIVE);
+      const formerId = { topicNumber: 1, sequence: 2 };
+      expect(t.message('job').message.job?.links).toMatchObject({ redrives, formerId });
+    }
+  });
 
   it('can free its dedup ID from another topic', async () => {
     const t = await start();

@@ -102,12 +102,14 @@ function* inIdentities(machine: QueueMachine): Generator<string> {
     for (const state of ['all', 'completed'] as const) {
       for (const { message } of machine.peek(name, { state, after: 0, limit: 100 })?.messages ??
         []) {
-        const { original } = message.job?.links ?? {};
+        const { original, formerId } = message.job?.links ?? {};
         const home = original && names.get(original.topicNumber);
+        for (const id of [original, formerId].filter((each) => each !== undefined)) {
+          const found = machine.jobs.find(id, name);
+          if (found?.topicNumber !== number || found.peeked.message.sequence !== message.sequence)
+            yield `message ${message.sequence} of ${name} is not found by an earlier ID`;
+        }
         if (original === undefined || home === undefined) continue;
-        const found = machine.jobs.find(original);
-        if (found?.topicNumber !== number || found.peeked.message.sequence !== message.sequence)
-          yield `message ${message.sequence} of ${name} is not found by its original ID`;
         if (original.dedupId !== undefined && !machine.jobs.idOf(home, original.dedupId))
           yield `message ${message.sequence} of ${name} is not found by its dedup ID`;
       }

@@ -1,3 +1,4 @@
+import { selectJobId } from '@rrmq/http-server/internal';
 import type { TopicView } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
 import { type Action, action } from '../action.ts';
@@ -135,10 +136,9 @@ function presenterOf(context: Context, topic: TopicView, given: Values<typeof in
   const select = selectorOf(MessageAttributeNames);
   return (all, at) =>
     all.map(({ message, token, deliveries }) => {
-      const { topicNumber, sequence } = message.job?.origin ?? {
-        topicNumber: topic.number,
-        sequence: message.sequence,
-      };
+      const { origin, links } = message.job ?? {};
+      const stored = origin ?? { topicNumber: topic.number, sequence: message.sequence };
+      const { topicNumber, sequence } = selectJobId(context.queue, stored, links?.original);
       const id = uuidOf(context, topicNumber, sequence);
       const received = { context, topic: topic.name, id, at, message, token, deliveries };
       const Attributes = new Map<string, string>();
@@ -147,7 +147,7 @@ function presenterOf(context: Context, topic: TopicView, given: Values<typeof in
         if (value !== undefined) Attributes.set(name, value);
       }
       return () => {
-        const content = deliveredContentOf(context, message, topicNumber);
+        const content = deliveredContentOf(context, message, stored.topicNumber);
         const attributes = select(content.attributes);
         return {
           MessageId: id,

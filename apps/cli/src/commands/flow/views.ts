@@ -74,7 +74,6 @@ export function showStep({ output }: Session, step: FlowStepInfo): Promise<void>
     [
       ['topic', step.topic],
       [output.wording({ table: 'job', plain: 'message' }), step.id],
-      ['original id', step.originalId],
       ['kind', step.kind],
       ['state', step.state],
       ['after', step.after.join(',') || undefined],

@@ -200,6 +200,7 @@ function environmentOf(topic: string, delivery: Delivery): Record<string, string
     RRMQ_TOPIC: topic,
     RRMQ_ID: delivery.id,
     RRMQ_ORIGINAL_ID: delivery.originalId,
+    RRMQ_REDRIVES: String(delivery.redrives),
     RRMQ_KEY: delivery.key,
     RRMQ_CONTENT_TYPE: delivery.contentType,
     RRMQ_PUBLISHED_AT: delivery.publishedAt,

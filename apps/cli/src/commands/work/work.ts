@@ -56,10 +56,10 @@ const help = `
 The handler reads the job body from standard input. Metadata is passed in
 environment variables: RRMQ_ID, RRMQ_KEY, RRMQ_TOPIC, RRMQ_CONTENT_TYPE,
 RRMQ_PUBLISHED_AT, RRMQ_ATTEMPT (starting at 1), RRMQ_FAILURES, RRMQ_CRASHES,
-RRMQ_DELIVERIES, RRMQ_ATTRIBUTES (as JSON), and RRMQ_ATTRIBUTE_<NAME> for each
-attribute. The name of a job is in RRMQ_ATTRIBUTE_NAME. The handler also gets
+RRMQ_DELIVERIES, RRMQ_REDRIVES, RRMQ_ATTRIBUTES (as JSON), and
+RRMQ_ATTRIBUTE_<NAME> for each attribute. The name of a job is in
+RRMQ_ATTRIBUTE_NAME. RRMQ_ORIGINAL_ID equals RRMQ_ID. The handler also gets
 RRMQ_URL and RRMQ_LEASE_TOKEN, so that it can run other commands.
-RRMQ_ORIGINAL_ID stays the same after a redrive, so use it for idempotency.
 The lease is extended automatically while the handler runs. The handler is
 stopped if the job is canceled or the lease is lost. The command does not
 prefetch jobs. On Windows, run a .bat or .cmd file with \`cmd /c\`.

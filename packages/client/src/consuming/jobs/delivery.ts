@@ -88,11 +88,13 @@ const isError = (value: unknown): boolean =>
  * `cancelled` if the message was canceled. You can destructure the methods, as in `({ body, step }) => …`.
  */
 export class Delivery<Body = unknown, Result = unknown> {
-  /** Message ID, unique within the cluster. */
+  /** The ID that `publish` returned. It stays the same through retries, redrives and moves, so it suits idempotency keys. */
   readonly id: string;
-  /** The ID that `publish` returned. It equals `id` until the job is redriven or moved, so it suits idempotency keys. */
+  /** The same as `id`. */
   readonly originalId: string;
-  /** Position in the topic's publish order, starting at 1. */
+  /** Number of times that the job has been redriven or moved, except by `deadLetterTo`. */
+  readonly redrives: number;
+  /** Position in the topic's publish order, starting at 1. A redrive or a move changes it. */
   readonly sequence: number;
   /** The published body. Binary data is returned as a `Buffer`. */
   readonly body: Body;
@@ -141,6 +143,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   constructor(message: ReceivedMessage, body: Body, record: DeliveryRecord) {
     this.id = message.id;
     this.originalId = message.originalId ?? message.id;
+    this.redrives = message.redrives ?? 0;
     this.sequence = message.sequence;
     this.body = body;
     this.contentType = message.contentType;
@@ -375,11 +378,7 @@ export class Delivery<Body = unknown, Result = unknown> {
       checkOptions('job.publish()', options, OPTIONS.stage);
       const tooLate = 'A follow-up message must be staged before the delivery is settled.';
       if (this.#record.isSettled) throw invalidCall('settled-otherwise', tooLate);
-      if (this.#record.execution?.isInStepFunction === true)
-        throw invalidCall(
-          'invalid-parameter',
-          'A follow-up message that is staged inside a step would be lost when the job resumes. Call job.publish() outside the step, or use job.call().',
-        );
+      this.#record.execution?.checkFollowUp();
       this.#record.staged ??= new FollowUps(this.#record.parts.publishing);
       this.#record.staged.add(topic, { ...options, body }, 'message');
     });

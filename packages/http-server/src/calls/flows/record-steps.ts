@@ -102,7 +102,8 @@ function handleResult(
   if (suspended) return `${start}[]}`;
   const topics = flows.topicsOf(result.flow);
   const steps = positions.flatMap(
-    (position) => describeJobStep(call, flows.step(result.flow, position), topics) ?? [],
+    (position) =>
+      describeJobStep(call, result.flow, flows.step(result.flow, position), topics) ?? [],
   );
   return `${start}${JSON.stringify(steps)}}`;
 }

@@ -34,9 +34,17 @@ export interface ResponseBody extends ShownMessage {
 
 interface ShownMessage {
   readonly id?: string;
+  readonly sequence?: number;
   readonly state?: string;
   readonly token?: string;
   readonly bodies?: readonly unknown[];
+}
+
+/** Returns the ID of the first message that a token covers. A redriven job is shown with another ID. */
+function readMessageId(token: string): string {
+  const [signed = '', offset = '0'] = token.split('.');
+  const bytes = Buffer.from(signed, 'base64url');
+  return `${bytes.readBigUInt64LE(0)}-${bytes.readBigUInt64LE(8) + BigInt(parseInt(offset, 10))}`;
 }
 
 export interface Lease {
@@ -119,7 +127,7 @@ export class Client {
     const lease = this.leases.get(String(body['token']));
     if (lease !== undefined && response.suspended === true) this.#suspended.unshift(lease);
     if (operationId === 'resumeJob' && response.token !== undefined)
-      this.#hold(topic, { id: lease?.ids[0] ?? '', token: response.token });
+      this.#hold(topic, { token: response.token });
     if (operationId === 'publishFlow') this.#add('flows', response.id);
     if (operationId === 'createToken') this.#add('tokens', response.id);
     if ('Producer-Id' in headers) this.#next(`producer-sequence ${topic}`);
@@ -143,9 +151,9 @@ export class Client {
     }
   }
 
-  #hold(topic: string, { id = '', token = '' }: ShownMessage): void {
+  #hold(topic: string, { token = '' }: ShownMessage): void {
     if (this.leases.has(token)) return;
-    const [number, first] = id.split('-');
+    const [number, first] = readMessageId(token).split('-');
     const ids = Array.from(
       { length: deliveriesOf(token) },
       (_, offset) => `${number}-${Number(first) + offset}`,

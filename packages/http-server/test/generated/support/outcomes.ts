@@ -67,12 +67,16 @@ export class Outcomes {
 
   /** Checks a response against the earlier outcomes, and records the outcomes that it confirms. */
   confirm(exchange: Exchange): void {
-    const { request, response, knownOutcomes } = exchange;
+    const { request, response, before, knownOutcomes } = exchange;
     const known = (id: string): Outcome | undefined => {
       const outcome = this.#outcomes.get(id);
       return outcome !== undefined && outcome.order < knownOutcomes ? outcome : undefined;
     };
-    for (const { id = '', state, token } of [response, ...listOf(response.messages)]) {
+    for (const { id: jobId = '', sequence, state, token } of [
+      response,
+      ...listOf(response.messages),
+    ]) {
+      const id = findMessageId(before, jobId, sequence);
       const shown = token === undefined ? state : 'leased';
       if (shown !== undefined) this.#checkState(id, known(id), shown);
     }
@@ -171,6 +175,16 @@ export class Outcomes {
         yield { id, isRepeat: settled.already === true, result: text };
     }
   }
+}
+
+/** Returns the ID of the message in which a response has shown a job, or else the ID of the job. */
+function findMessageId(listing: Listing, jobId: string, sequence: number | undefined): string {
+  for (const [id, { message }] of listing) {
+    const { original } = message.job?.links ?? {};
+    const isSameJob = original && `${original.topicNumber}-${original.sequence}` === jobId;
+    if (isSameJob === true && message.sequence === sequence) return id;
+  }
+  return jobId;
 }
 
 const listOf = <Item>(value: readonly Item[] | undefined): readonly Item[] =>

@@ -46,8 +46,11 @@ class StoredMessage(Generic[Body, Result]):
     """A job at the time of a call to `topic.message` or `topic.peek`."""
 
     id: str
+    """The ID that `publish` returned. It stays the same through redrives and moves."""
     original_id: str
-    """The ID that `publish` returned. Unlike `id`, it stays the same after a redrive or a move."""
+    """The same as `id`."""
+    redrives: int
+    """The number of times that the job has been redriven or moved, except by `dead_letter_to`."""
     name: str | None
     state: State
     key: str | None
@@ -115,6 +118,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
     return StoredMessage(
         id=fields["id"],
         original_id=fields.get("originalId") or fields["id"],
+        redrives=fields.get("redrives", 0),
         name=fields["attributes"].get("name"),
         state=fields["state"],
         key=fields.get("key"),

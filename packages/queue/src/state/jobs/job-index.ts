@@ -21,7 +21,12 @@ import {
   struct,
   toBytes,
 } from '../../bytes/layout.ts';
-import { type JobId, type JobIdentity, isParked } from '../../message/job-fields.ts';
+import {
+  type JobFields,
+  type JobId,
+  type JobIdentity,
+  isParked,
+} from '../../message/job-fields.ts';
 import type { Message } from '../../message/message.ts';
 import { RunningHash } from '../../results/state-hash.ts';
 import { RowKind, endOf, lastU64Of, rowKey, u64Text } from '../../store/keys.ts';
@@ -97,6 +102,13 @@ export const identityOf = (
 export const dedupTermsOf = ({ topicNumber, dedupId }: JobIdentity): string[] =>
   dedupId === undefined ? [] : [Term.dedupId(topicNumber, dedupId)];
 
+/** Returns the terms of the IDs that a job had in its earlier messages, and that still find it. */
+export function earlierIdTermsOf(job: JobFields | undefined): string[] {
+  const { original, formerId } = job?.links ?? {};
+  if (original === undefined) return [];
+  return formerId === undefined ? [Term.id(original)] : [Term.id(original), Term.id(formerId)];
+}
+
 type OpenFields = Omit<IndexedFields, 'key'>;
 
 /** Returns the rows of a live message or a dead letter. */
@@ -109,7 +121,7 @@ export function openIndexRows(
   const { original, schedule } = job?.links ?? {};
   const identity = identityOf(topicNumber, message);
   const uniqueId = job?.dedupUntil && identity.dedupId;
-  const terms = original === undefined ? [] : [Term.id(original)];
+  const terms = earlierIdTermsOf(job);
   if (uniqueId !== undefined) terms.push(Term.unique(identity.topicNumber, uniqueId));
   else if (original !== undefined) terms.push(...dedupTermsOf(original));
   if (schedule !== undefined && phase === 'live' && !isParked(topicNumber, job))
@@ -134,7 +146,7 @@ export function completedIndexRows(
   if (place < (topic.index?.completedFrom ?? Infinity)) return [];
   const { sequence, key, job } = message;
   const terms = dedupTermsOf(identityOf(topic.number, message));
-  if (job?.links?.original !== undefined) terms.push(Term.id(job.links.original));
+  terms.push(...earlierIdTermsOf(job));
   const entries = terms.map((term) => indexEntry(term, sequence));
   return key === undefined ? entries : [...entries, indexEntry(Term.key(key), place)];
 }

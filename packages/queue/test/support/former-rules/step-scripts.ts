@@ -33,6 +33,26 @@ export const STEP_SCRIPTS: readonly RuleScript[] = [
     },
   },
   {
+    name: 'a moved flow step that fails',
+    version: 24,
+    play(t) {
+      for (const topic of ['u', 't']) t.create(topic);
+      const steps = ['first', 'second'].map((name, position) => ({
+        name,
+        topic: 'u',
+        after: position === 0 ? [] : [0],
+        runAnyway: false,
+        message: { contentType: '', body: name },
+      }));
+      t.run({ kind: 'publish-flow', steps, retentionMs: 60_000 });
+      t.run({ kind: 'start-move', topic: 'u', to: 't' });
+      t.advance();
+      t.receive();
+      t.reject('first');
+      t.advance();
+    },
+  },
+  {
     name: 'a duplicate child in a full topic',
     version: 12,
     play(t) {

@@ -4,7 +4,7 @@ import type { Outcome } from './api.ts';
 import { bodyOf, resultOf } from './bodies.ts';
 import { brief } from './history.ts';
 import { touchMessage } from './inspecting.ts';
-import type { Delivery } from './ledger.ts';
+import { type Delivery, placeOf } from './ledger.ts';
 import { type Job, idAfter, newJob, publish, someDedupOptions, someMessage } from './publishing.ts';
 
 /** In the order in which a settle request applies them. */
@@ -85,7 +85,7 @@ function recordSettled(
     const result = results?.[position];
     const isOk = result?.ok === true;
     const isFirst = result?.ok === true && result.already === undefined;
-    if (kind === 'reject' && isOk) ledger.ended(delivery.id, 'rejected');
+    if (kind === 'reject' && isOk) ledger.ended(delivery, 'rejected');
     if (kind !== 'ack') continue;
     if (isOk) ledger.acked(delivery, isFirst && 'result' in options);
     if (isOk || isUncertain) ledger.mayBeRemoved(delivery.tag, sentAt);
@@ -137,6 +137,7 @@ function recordDeliveries(
       topic,
       id,
       originalId,
+      place: 'sequence' in message ? placeOf(message) : undefined,
       tag: era.ledger.identify(message),
       token,
       deliveries,
@@ -214,13 +215,14 @@ async function work(actor: Actor): Promise<void> {
   if (touched !== undefined && random.chance(0.3)) await touchMessage(actor, touched);
 }
 
-async function update(actor: Actor, { topic, id, tag, token }: Delivery): Promise<void> {
+async function update(actor: Actor, delivery: Delivery): Promise<void> {
+  const { topic, tag, token } = delivery;
   const content = actor.maybe(0.7, { body: bodyOf(tag, actor.random.pick([30, 2_000])) });
   const { body, sentAt } = await actor.call('updateJob', {
     params: { topic },
     body: { token, priority: actor.random.between(0, 8), ...content },
   });
-  if (body !== undefined) actor.era.ledger.changed(id, sentAt);
+  if (body !== undefined) actor.era.ledger.changed(delivery, sentAt);
 }
 
 /** Checks that a delivered step did not start early. The names of steps with `runAnyway` start with `anyway`. */

@@ -1,7 +1,7 @@
 import type { PeekedBody } from '@rrmq/contract/internal';
 import type { Action, Actor } from './actor.ts';
 import { bodyOf } from './bodies.ts';
-import { type KnownMessage, jobIdOf } from './ledger.ts';
+import { type KnownMessage, jobIdOf, placeOf } from './ledger.ts';
 import { KEYS, newJob, publish } from './publishing.ts';
 
 const STATES = ['all', 'ready', 'leased', 'delayed', 'waiting', 'dead', 'completed'] as const;
@@ -16,17 +16,19 @@ async function getMessage(actor: Actor, message: KnownMessage): Promise<void> {
   if (body !== undefined) actor.era.ledger.followed({ id: jobIdOf(message), tag }, body, sentAt);
 }
 
-async function cancel(actor: Actor, { topic, id, tag }: KnownMessage): Promise<void> {
+async function cancel(actor: Actor, message: KnownMessage): Promise<void> {
+  const { topic, id, tag } = message;
   const query = { ...actor.maybe(0.3, { freeDedupId: true }) };
   const { body, isUncertain, sentAt } = await actor.call('cancelMessage', {
     params: { topic, id },
     query,
   });
-  if (body !== undefined) actor.era.ledger.ended(id, 'cancelled');
+  if (body !== undefined) actor.era.ledger.ended(message, 'cancelled');
   if (body !== undefined || isUncertain) actor.era.ledger.mayBeRemoved(tag, sentAt);
 }
 
-async function patch(actor: Actor, { topic, id, tag }: KnownMessage): Promise<void> {
+async function patch(actor: Actor, message: KnownMessage): Promise<void> {
+  const { topic, id, tag } = message;
   const { random } = actor;
   const changes = {
     priority: random.between(0, 8),
@@ -39,10 +41,11 @@ async function patch(actor: Actor, { topic, id, tag }: KnownMessage): Promise<vo
     params: { topic, id },
     body: changes,
   });
-  if (body !== undefined) actor.era.ledger.changed(id, sentAt);
+  if (body !== undefined) actor.era.ledger.changed(message, sentAt);
 }
 
-async function removeInBulk(actor: Actor, { topic, id, tag }: KnownMessage): Promise<void> {
+async function removeInBulk(actor: Actor, message: KnownMessage): Promise<void> {
+  const { topic, id, tag } = message;
   const { ledger } = actor.era;
   const action = actor.random.pick(['delete', 'reject']);
   const { body, isUncertain, sentAt } = await actor.call('changeMessages', {
@@ -50,7 +53,7 @@ async function removeInBulk(actor: Actor, { topic, id, tag }: KnownMessage): Pro
     body: { action, state: actor.random.pick(['all', 'all', 'leased']), ids: [id] },
   });
   const isChanged = body?.changed === 1;
-  if (isChanged) ledger.ended(id, action === 'delete' ? 'cancelled' : 'rejected');
+  if (isChanged) ledger.ended(message, action === 'delete' ? 'cancelled' : 'rejected');
   if (action === 'delete' && (isChanged || isUncertain)) ledger.mayBeRemoved(tag, sentAt);
 }
 
@@ -72,6 +75,7 @@ async function list(actor: Actor, topic: string, state: string): Promise<KnownMe
       topic,
       id: each.id,
       originalId: each.originalId,
+      place: placeOf(each),
       tag: actor.era.ledger.listed(each, sentAt),
     };
   });

@@ -8,7 +8,26 @@ import { StepLedger } from './step-ledger.ts';
 interface MessageIds {
   readonly id: string;
   readonly originalId?: string | undefined;
+  /** Tells a later message of a job from its others, because all of them have the job's ID. */
+  readonly place?: string | undefined;
 }
+
+/** Returns the `place` of a message in a response. */
+export const placeOf = ({
+  originalId,
+  sequence,
+  redrives = 0,
+  origin,
+}: Partial<Pick<PeekedBody, 'originalId' | 'sequence' | 'redrives' | 'origin'>>):
+  | string
+  | undefined =>
+  originalId === undefined ? undefined : [redrives, origin?.topic, sequence].join('/');
+
+const keyOf = ({ id, place }: MessageIds): string => (place === undefined ? id : `${id}@${place}`);
+
+/** Returns the number of the topic that has issued a lease token. */
+export const topicNumberOf = (token: string): number =>
+  Number(Buffer.from(token.slice(0, 12), 'base64url').readBigUInt64LE());
 
 /** Returns the ID that a job was published with. */
 export const jobIdOf = ({ id, originalId = id }: MessageIds): string => originalId;
@@ -31,7 +50,7 @@ interface Fact {
   readonly at: number;
 }
 
-/** How a message's life under one ID has ended. */
+/** How a message has ended. A redrive continues its job in another message. */
 type Ending = Fact &
   (
     | { readonly kind: 'acked'; readonly delivery: Delivery; readonly hasResult: boolean }
@@ -109,7 +128,8 @@ export class Ledger {
   }
 
   delivered(delivery: Delivery, sentAt: number): void {
-    const { id, tag, deliveries } = delivery;
+    const { tag, deliveries } = delivery;
+    const id = keyOf(delivery);
     const name = `Delivery ${deliveries} of ${id}`;
     if (this.#deliveries.has(name))
       this.#history.violate('a delivery has one consumer', `${name} happened twice.`, [id]);
@@ -121,7 +141,8 @@ export class Ledger {
   }
 
   acked(delivery: Delivery, hasResult: boolean): void {
-    const { id, tag, flow } = delivery;
+    const { tag, flow } = delivery;
+    const id = keyOf(delivery);
     this.#end(id, { ...this.#now(), kind: 'acked', delivery, hasResult });
     this.#checkLastDelivery(id);
     if (flow !== undefined && !this.#steps.has(`${flow.id}/${flow.step}`))
@@ -132,12 +153,13 @@ export class Ledger {
       this.#history.violate(NEVER_RETURNS, `${tag} was acked as ${first.id} and ${id}.`, [tag, id]);
   }
 
-  ended(id: string, kind: 'cancelled' | 'rejected'): void {
-    this.#end(id, { ...this.#now(), kind });
+  ended(message: MessageIds, kind: 'cancelled' | 'rejected'): void {
+    this.#end(keyOf(message), { ...this.#now(), kind });
   }
 
   /** Checks a successful request that works only on a message that has not been acked. */
-  changed(id: string, sentAt: number): void {
+  changed(message: MessageIds, sentAt: number): void {
+    const id = keyOf(message);
     const ending = this.#endings.get(id);
     if (ending?.kind === 'acked' && ending.at < sentAt)
       this.#violate(NEVER_UNDONE, `${id} was changed after its ack.`, id);
@@ -145,10 +167,12 @@ export class Ledger {
 
   /** Checks a message that a read has returned, and returns its tag. Pass 0 as `sentAt` if the read may be stale. */
   listed(message: PeekedBody, sentAt: number): string {
-    const { id, state, result, resultBytes } = message;
+    const { state, result, resultBytes } = message;
+    const known = { id: message.id, place: placeOf(message) };
+    const id = keyOf(known);
     const tag = this.identify(message);
     this.#checkState({ id, tag, state }, sentAt);
-    const isExpected = state === 'completed' && this.hasResult(id);
+    const isExpected = state === 'completed' && this.hasResult(known);
     if (
       resultBytes === undefined &&
       (isExpected || result !== undefined) &&
@@ -173,8 +197,8 @@ export class Ledger {
   }
 
   /** Returns whether an ack with a result has been confirmed for a message. */
-  hasResult(id: string): boolean {
-    const ending = this.#endings.get(id);
+  hasResult(message: MessageIds): boolean {
+    const ending = this.#endings.get(keyOf(message));
     return ending?.kind === 'acked' && ending.hasResult;
   }
 
@@ -217,8 +241,8 @@ export class Ledger {
         ACCOUNTED_FOR,
         `"${name}" counts ${stats.published} of ${known} messages.`,
       );
-    const acks = [...this.#endings].filter(
-      ([id, { kind }]) => isOwn(id) && kind === 'acked',
+    const acks = [...this.#endings.values()].filter(
+      (ending) => ending.kind === 'acked' && topicNumberOf(ending.delivery.token) === number,
     ).length;
     if (stats.acked < acks)
       this.#history.violate(
@@ -302,7 +326,8 @@ export class Ledger {
 
   #violate(check: string, detail: string, id: string): void {
     const ending = this.#endings.get(id);
-    const token = ending?.kind === 'acked' ? ending.delivery.token : id;
-    this.#history.violate(check, detail, [id, token, this.#tags.get(id)?.tag ?? id]);
+    const [job = id] = id.split('@');
+    const token = ending?.kind === 'acked' ? ending.delivery.token : job;
+    this.#history.violate(check, detail, [job, token, this.#tags.get(job)?.tag ?? job]);
   }
 }

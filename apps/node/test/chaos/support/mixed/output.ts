@@ -3,7 +3,7 @@ import type { Action, Actor, Era } from './actor.ts';
 import type { Request } from './api.ts';
 import { resultOf } from './bodies.ts';
 import { plainAck, receive, settle, settleOne } from './consuming.ts';
-import { type Delivery, type KnownMessage, jobIdOf } from './ledger.ts';
+import { type Delivery, type KnownMessage, jobIdOf, topicNumberOf } from './ledger.ts';
 import type { OutputEvent } from './output-ledger.ts';
 
 type Target = Omit<KnownMessage, 'tag'>;
@@ -13,7 +13,7 @@ export async function emit(actor: Actor, delivery: Delivery): Promise<void> {
   const { random, era } = actor;
   const { topic, id, token } = delivery;
   // Each topic has its own step names.
-  const step = `draft in topic ${id.split('-')[0]}`;
+  const step = `draft in topic ${topicNumberOf(token)}`;
   for (let left = random.between(1, 2), count = 0; left > 0; left--) {
     const offset = random.between(0, count);
     const events = actor.times(1, 8, (index) => ({
@@ -77,7 +77,7 @@ async function readFromCursor(actor: Actor, target: Target): Promise<void> {
       ? { query: { ...query, after } }
       : { query, headers: { 'last-event-id': after } },
   );
-  // Only the original ID lasts, and only while its topic exists.
+  // A moved job can have left the topic in which the reader saw it.
   if (code === 'stale-cursor' && target.originalId === undefined && !era.isLossy)
     era.history.violate('a cursor works on every node', `${after} is stale.`, [target.id]);
 }
@@ -114,7 +114,7 @@ async function follow(actor: Actor): Promise<void> {
       await emit(actor, delivery);
       await settle(actor, topic, [{ ...plainAck(delivery), options: { result: resultOf(tag) } }]);
       ackedAtMs = performance.now();
-      return ledger.hasResult(id);
+      return ledger.hasResult(delivery);
     },
   });
   if (hasCompleted) ledger.output.ended(jobIdOf(delivery), position, Infinity);

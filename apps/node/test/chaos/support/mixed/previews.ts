@@ -27,16 +27,25 @@ const select = (views: readonly TopicView[], wanted: string): PeekedBody[] =>
     .flatMap(({ messages }) => messages)
     .filter(({ state }) => (wanted === 'all' ? state !== 'completed' : state === wanted));
 
-/** Returns the jobs that failed in a topic and are ready in its dead-letter topic. */
-function selectParked(all: readonly TopicView[], { topic }: TopicView): PeekedBody[] {
+/**
+ * Returns the jobs that failed in a topic and are ready in its dead-letter topic. A response does not say where a redriven
+ * job first failed, so such a job is included only with `withUncertain`.
+ */
+function selectParked(
+  all: readonly TopicView[],
+  { topic }: TopicView,
+  withUncertain: boolean,
+): PeekedBody[] {
   const holder = all.find((view) => view.topic.name === topic.settings.deadLetterTo?.topic);
   if (holder === undefined) return [];
   // A job that has run before and is back in its first topic is an ordinary job there, and so is a copy from `copyDeadTo`.
   return select([holder], 'ready').filter(
-    ({ origin }) =>
+    ({ origin, redrives }) =>
       origin?.topic === topic.name &&
       origin.copy !== true &&
-      !(origin.deliveries > 0 && origin.id.startsWith(`${holder.topic.number}-`)),
+      (redrives === undefined
+        ? !(origin.deliveries > 0 && origin.id.startsWith(`${holder.topic.number}-`))
+        : withUncertain),
   );
 }
 
@@ -71,7 +80,8 @@ function listBulkPreviews(all: readonly TopicView[], only?: TopicView): Preview[
     },
   });
   const [unfinished, dead] = [select(views, 'all'), select(views, 'dead')];
-  const failed = dead.length + views.flatMap((view) => selectParked(all, view)).length;
+  const countFailed = (withUncertain: boolean): number =>
+    dead.length + views.flatMap((view) => selectParked(all, view, withUncertain)).length;
   const uncertain = views.some(mayFillUp)
     ? dead.filter(({ flow }) => flow !== undefined).length
     : 0;
@@ -86,7 +96,7 @@ function listBulkPreviews(all: readonly TopicView[], only?: TopicView): Preview[
       exactly(unfinished.filter((each) => each.key === key).length),
     ),
     bulk({ action: 'reject', state: 'all' }, exactly(unfinished.length - dead.length)),
-    bulk({ action: 'redrive', state: 'dead' }, [failed - uncertain, failed]),
+    bulk({ action: 'redrive', state: 'dead' }, [countFailed(false) - uncertain, countFailed(true)]),
   ];
 }
 

@@ -43,7 +43,7 @@ async function awaitJob(actor: Actor, endpoint: 'watchJob' | 'waitForMany'): Pro
       if (seen.outcome !== undefined) return false;
       if (seen.ackedAtMs !== undefined) return true;
       await settle(actor, topic, [{ ...plainAck(delivery), options: { result } }]);
-      if (!ledger.hasResult(id)) return false;
+      if (!ledger.hasResult(delivery)) return false;
       seen.ackedAtMs = performance.now();
       return true;
     },
@@ -75,7 +75,7 @@ async function pollResult(actor: Actor): Promise<void> {
     settle(actor, topic, [{ ...plainAck(delivery), options: { result } }]),
   ]);
   const [job] = body?.completed ?? [];
-  if (job !== undefined && ledger.hasResult(id) && job.result !== result)
+  if (job !== undefined && ledger.hasResult(delivery) && job.result !== result)
     history.violate(
       'a waiter gets the outcome',
       `${id} was acked, but getResults got ${brief(job)}.`,
