@@ -20,6 +20,9 @@ export interface AsyncContext<Store> {
   disable(): void;
 }
 
+/** Whether `createAsyncContext` works, which tells the code of a step function from that of its handler. */
+export const HAS_ASYNC_CONTEXT: boolean = true;
+
 /** Creates storage for a value that follows the calling code across `await`. */
 export const createAsyncContext = <Store>(): AsyncContext<Store> => new AsyncLocalStorage<Store>();
 

@@ -1,6 +1,8 @@
 /** The web build's replacements for the services of Node.js. */
 import type { AsyncContext, RunInContext } from './runtime.ts';
 
+export const HAS_ASYNC_CONTEXT: boolean = false;
+
 /** Creates storage that stays empty, because browsers cannot follow code across `await`. */
 export const createAsyncContext = <Store>(): AsyncContext<Store> => ({
   run: (_store, callback, ...args) => callback(...args),
