@@ -37,7 +37,9 @@ def test_a_prefetched_job_runs_with_the_latest_body(
         if job.body == "replace":
             topic.publish("new", **options)
 
-    receipts = topic.publish_many(["warm up", "replace", rrmq.Message("old", **options)])
+    # Keys take turns, and the debounced job has one.
+    earlier = [rrmq.Message(body, key=body) for body in ("warm up", "replace")]
+    receipts = topic.publish_many([*earlier, rrmq.Message("old", **options)])
     with topic.start(handle):
         cluster.wait_for_state(topic.name, receipts[2].id, "completed")
     assert (bodies, caplog.messages) == (["warm up", "replace", "new"], [])

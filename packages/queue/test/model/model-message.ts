@@ -87,7 +87,7 @@ export const leaseEnd = (lease: Lease, gaps: number): number =>
 export const isDead = ({ status }: ModelMessage): boolean => status.state === 'dead';
 export const isLive = (held: ModelMessage): boolean => !isDead(held);
 export const blocksKey = ({ status }: ModelMessage): boolean =>
-  status.state === 'leased' || ('blocks' in status && status.blocks === true);
+  status.state === 'leased' || ('blocks' in status && status.blocks);
 export const bytesOf = (held: readonly ModelMessage[]): number =>
   held.reduce((sum, { message }) => sum + message.body.length, 0);
 

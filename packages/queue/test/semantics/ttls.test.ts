@@ -94,7 +94,7 @@ describeRules('the time to live of a durable job', (start) => {
     t.pass(2000).record('job', [update], ORDERED);
     t.release('job');
     expect(t.states()).toEqual({ job: state });
-    if (state === 'ready') expect(leftMs(t, 'job')).toBe(Infinity);
+    expect(leftMs(t, 'job')).toBe(state === 'ready' ? Infinity : -1000);
   });
 
   it.each([ORDERED, {}])('continues with an early signal (%j)', async (options) => {
