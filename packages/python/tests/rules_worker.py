@@ -235,6 +235,9 @@ class Scope(Generic[JobType]):
         bodies = [to_child(op, index) for index in range(op["count"])]
         return self.job.call_many(op["call"], self.topic(op), bodies, **options)
 
+    def guard(self, op: Json) -> Any:
+        return self.job.guard(op["guard"], **convert(op, before="before", removed="removed"))
+
     def evaluate(self, op: Json) -> object:
         match op:
             case {"throw": spec}:
@@ -330,9 +333,8 @@ class ThreadScope(Scope[rrmq.Job]):
                 branches = self.start(*programs)
                 done, _ = futures.wait(branches, return_when=futures.FIRST_COMPLETED)
                 return next(each for each in branches if each in done).result()
-            case {"hasCalled": name}:
-                steps = self.client.topic(self.topic({"topic": "main"})).steps(self.job.id)
-                return any(each["name"] == name and each["phase"] != "kept" for each in steps)
+            case {"guard": _}:
+                return self.guard(op)
             case {"fork": name, "do": program}:
                 [self.branches[name]] = self.start(program)
             case {"join": name}:
@@ -439,9 +441,8 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                 branches = {key: self.branch_off(each) for key, each in programs.items()}
                 key, value = await self.job.race(name, branches, cancel_losers="cancelLosers" in op)
                 return f"{key}={value if isinstance(value, str) else ''}"
-            case {"hasCalled": name}:
-                steps = await self.client.topic(self.topic({"topic": "main"})).steps(self.job.id)
-                return any(each["name"] == name and each["phase"] != "kept" for each in steps)
+            case {"guard": _}:
+                return await self.guard(op)
             case {"fork": name, "do": program}:
                 self.branches[name] = spawn(self.branch_off(program))
             case {"join": name}:

@@ -147,8 +147,8 @@ async def test_a_cancelled_function_does_not_start_again_on_resume(
 
 
 @pytest.mark.parametrize("combinator", ["gather", "task group"])
-async def test_a_retry_repeats_only_the_steps_that_failed_or_were_cancelled(
-    async_topic: rrmq.AsyncTopic, combinator: str
+async def test_a_redrive_repeats_only_the_steps_that_failed_or_were_cancelled(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic, combinator: str
 ) -> None:
     if combinator == "task group" and sys.version_info < (3, 11):
         pytest.skip("Python 3.10 has no task groups.")
@@ -165,7 +165,7 @@ async def test_a_retry_repeats_only_the_steps_that_failed_or_were_cancelled(
     async def charge() -> None:
         await has_started.wait()
         calls.append("charge")
-        if calls.count("charge") == 1:
+        if calls.count("charge") <= 2:
             raise ConnectionError
 
     async def handle(job: rrmq.AsyncJob) -> None:
@@ -181,5 +181,8 @@ async def test_a_retry_repeats_only_the_steps_that_failed_or_were_cancelled(
             has_failed.set()
 
     async_topic.start(handle)
-    await async_topic.publish_and_wait(1, timeout=TIMEOUT)
-    assert (calls.count("charge"), calls.count("work")) == (2, 1 if combinator == "gather" else 2)
+    id = (await async_topic.publish(1)).id
+    await asyncio.to_thread(cluster.wait_for_state, async_topic.name, id, "dead")
+    await asyncio.to_thread(cluster.api, "POST", f"topics/{async_topic.name}/dead/redrive")
+    await async_topic.wait_for(id, timeout=TIMEOUT)
+    assert (calls.count("charge"), calls.count("work")) == (3, 1 if combinator == "gather" else 2)

@@ -334,6 +334,41 @@ def test_options_and_steps_work_on_the_backends_for_tests(app: App, name: str) -
     assert [each.args for each in app.backend.results] == [["b"]]
 
 
+@pytest.mark.parametrize("name", ["ship", "ship_async"])
+@pytest.mark.parametrize(("answer", "attempts"), [("raise", 1), ("retry", 2)])
+def test_the_final_error_of_a_step_finishes_its_task_once(
+    app: App, name: str, answer: str, attempts: int
+) -> None:
+    seen = app.record_signals()
+    result = getattr(app.tasks, name).enqueue(answer)
+    app.start()
+    assert (reach(result).status, result.attempts, app.tasks.calls) == (
+        "FAILED",
+        attempts,
+        [answer] * attempts,
+    )
+    assert result.errors[-1].exception_class is (rrmq.RetryLater if attempts > 1 else app.tasks.DeclinedError)
+    assert [each for each in seen if each[0] == "finished"] == [("finished", "FAILED", attempts)]
+
+
+@pytest.mark.parametrize("name", ["notify", "notify_by_name"])
+def test_a_task_that_leaves_out_a_step_does_not_finish_unless_it_matches_by_name(
+    app: App, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("rrmq._steps.order.PATIENCE_SECONDS", 0.05)
+    topic, seen = app.backend.get_topic(), app.record_signals()
+    result = getattr(app.tasks, name).enqueue()
+    app.start(idle=0)
+    job = until(lambda: each if (each := topic.message(result.id)).state == "waiting" else None)
+    app.tasks.release.set()
+    topic.signal(job.id, "packed", "box")
+    if name == "notify":
+        until(lambda: any(each["name"] == "rrmq:conflict:1" for each in topic.steps(job.id)))
+        app.tasks.release.clear()
+    assert (reach(result).status, result.errors) == ("SUCCESSFUL", [])
+    assert [each for each in seen if each[0] == "finished"] == [("finished", "SUCCESSFUL", 0)]
+
+
 def test_a_message_runs_only_a_declared_task(app: App) -> None:
     app.configure(UNKNOWN_TASK_TIMEOUT=0)
     app.start()

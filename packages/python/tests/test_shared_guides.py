@@ -114,7 +114,7 @@ def test_the_order_example_refunds_after_the_last_retry() -> None:
         raise ConnectionError("The carrier is down.")
 
     fulfill = load_durable_handler("fulfill", charge=calls.append, ship=ship, refund=calls.append)
-    assert run_handler(fulfill, strict_steps=True).state == "dead"
+    assert run_handler(fulfill, max_failures=3).state == "dead"
     assert [calls.index(key) for key in calls] == [0, 1, 1, 1, 4]
 
 

@@ -50,11 +50,11 @@ def test_a_resumed_job_sees_the_same_values_and_errors(cluster: Cluster, topic: 
     assert topic.signal(id, "go", "yes")
     assert topic.wait_for(id, timeout=TIMEOUT) == "yes"
     assert seen == [["2020-01-01", 0], (51, "declined with 51")] * 2
-    assert calls == ["charge"]
+    assert calls == ["charge"] * 2
 
 
 @pytest.mark.parametrize("is_wrapped", [False, True])
-def test_an_error_that_escapes_runs_its_step_again(topic: rrmq.Topic, is_wrapped: bool) -> None:
+def test_an_error_that_escapes_is_final(topic: rrmq.Topic, is_wrapped: bool) -> None:
     calls: list[str] = []
 
     def handle(job: rrmq.Job) -> None:
@@ -71,7 +71,7 @@ def test_an_error_that_escapes_runs_its_step_again(topic: rrmq.Topic, is_wrapped
         topic.publish_and_wait(1, timeout=TIMEOUT)
     assert "declined with 51" in raised.value.reason
     assert "in decline" in raised.value.reason
-    assert calls == ["charge", "notify", "charge"]
+    assert calls == ["charge", "charge", "notify"]
 
 
 @pytest.mark.parametrize("is_raised", [False, True])
@@ -210,15 +210,17 @@ def test_a_stopping_worker_hands_the_job_over_between_steps(topic: rrmq.Topic) -
     worker: rrmq.Worker = topic.start(lambda job: [job.step("a", worker.stop), job.step("b", lambda: "old")])
     id = topic.publish(1).id
     worker.wait()
-    topic.start(lambda job: [job.step("b", lambda: "new"), job.step("a", lambda: "new"), job.attempt])
-    assert topic.wait_for(id, timeout=TIMEOUT) == ["new", None, 1]
+    topic.start(lambda job: [job.step("a", lambda: "new"), job.step("b", lambda: "new"), job.attempt])
+    assert topic.wait_for(id, timeout=TIMEOUT) == [None, "new", 1]
 
 
-def test_a_worker_warns_once_of_each_changed_step(
+def test_a_worker_warns_once_of_each_changed_step_of_the_jobs_that_are_not_strict(
     cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("rrmq._steps.order.PATIENCE_SECONDS", 0.05)
-    with topic.start(lambda job: [job.step("old", int), job.wait_for_signal("go")], idle=0):
+    with topic.start(
+        lambda job: [job.step("old", int), job.wait_for_signal("go")], idle=0, strict_steps=False
+    ):
         ids = [each.id for each in topic.publish_many([1, 2])]
         for id in ids:
             cluster.wait_for_state(topic.name, id, "waiting")

@@ -113,14 +113,22 @@ def test_signals_results_and_dependencies_keep_their_secrets() -> None:
 
 
 def test_a_failing_job_gets_the_attempts_and_backoffs_of_a_new_topic() -> None:
-    outcome = run_handler(lambda job: job.step("charge", fail))
+    outcome = run_handler(fail)
 
     assert (outcome.state, outcome.runs, outcome.failures) == ("dead", 10, 10)
     assert outcome.elapsed == timedelta(seconds=1 + 2 + 4 + 8 + 16 + 32 + 3 * 60)
-    assert outcome.steps == {"charge": Step("run", "failed", None, ["The provider is down."] * 10)}
     with pytest.raises(AssertionError, match="ConnectionError: The provider is down") as raised:
         _ = outcome.result
     assert isinstance(raised.value.__cause__, ConnectionError)
+
+
+def test_a_failing_step_gets_the_attempts_and_backoffs_of_its_job() -> None:
+    outcome = run_handler(lambda job: job.step("charge", fail))
+
+    assert (outcome.state, outcome.failures) == ("dead", 1)
+    assert outcome.elapsed == timedelta(seconds=1 + 2 + 4 + 8 + 16 + 32 + 3 * 60)
+    assert outcome.steps == {"charge": Step("run", "exhausted", None, ["The provider is down."] * 10)}
+    assert isinstance(outcome.error, ConnectionError)
 
 
 @pytest.mark.parametrize("child", [fail, ConnectionError("The provider is down.")])
@@ -164,6 +172,14 @@ async def wait_for_both(job: rrmq.AsyncJob) -> None:
     await asyncio.gather(job.wait_for_signal("paid"), job.sleep("nap", DAY))
 
 
+def sleep_at_random(job: rrmq.Job) -> None:
+    job.sleep(str(uuid.uuid4()), DAY)
+
+
+def step_at_random(job: rrmq.Job) -> None:
+    job.step(str(uuid.uuid4()), int)
+
+
 def snooze(job: rrmq.Job) -> None:
     raise rrmq.Snooze(60)
 
@@ -184,8 +200,10 @@ def snooze(job: rrmq.Job) -> None:
             {"step_policy": rrmq.StepPolicy(max_failures="unlimited")},
             "never",
         ),
-        (lambda job: job.sleep(str(uuid.uuid4()), DAY), {}, "did not call the recorded step"),
-        (lambda job: job.step(str(uuid.uuid4()), int), {"resume": True}, "did not call the recorded step"),
+        (sleep_at_random, {}, "instead of the recorded step"),
+        (step_at_random, {"resume": True}, "instead of the recorded step"),
+        (sleep_at_random, {"strict_steps": False}, "did not call the recorded step"),
+        (step_at_random, {"strict_steps": False, "resume": True}, "did not call the recorded step"),
     ],
 )
 def test_a_job_that_cannot_end_fails_the_test(
@@ -216,7 +234,7 @@ def test_resuming_repeats_only_the_code_outside_of_steps() -> None:
     assert [effects.count(name) for name in ("a", "b", "c", "after")] == [1, 1, 1, 2]
     assert effects.count("before") == outcome.runs >= 4
     assert (outcome.follow_ups, outcome.failures) == ([Published("emails", 1)], 0)
-    assert len(outcome.steps["optional"].errors) == 1
+    assert len(outcome.steps["optional"].errors) == 10
 
 
 async def race_tasks(job: rrmq.AsyncJob) -> bool:

@@ -17,7 +17,7 @@ from .._messages.delivery import Delivery, current_delivery
 from .._platform.loop import await_awake, await_on
 from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
-from .._publishing.producer import BaseTopic, to_codec
+from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
@@ -56,7 +56,7 @@ class AsyncPolicySteps:
     async def step(
         self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs
     ) -> Any:
-        """Works like `AsyncJob.step`, but retries `function` before the handler sees its error."""
+        """Works like `AsyncJob.step`, but retries `function` according to the policy."""
         return await self._job._durable().step(
             name, self._policy, function, lambda _: function(*args, **kwargs)
         )
@@ -108,6 +108,10 @@ class AsyncJob(BaseJob[Body]):
         """Returns an object whose steps retry their functions according to `policy`."""
         return AsyncPolicySteps(self, policy)
 
+    async def guard(self, name: str, *, before: str | Sequence[str] = (), removed: bool = False) -> bool:
+        """Works like `Job.guard`. Await it, because a coroutine object counts as true."""
+        return await self._durable().guard(name, before, removed)
+
     @overload
     async def call(self, name: str, task: TaskRef[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
     @overload
@@ -129,8 +133,7 @@ class AsyncJob(BaseJob[Body]):
         Canceling the calling task does not cancel the child.
         """
         child = describe_child(args, kwargs)
-        [value] = await self._durable().call(child)
-        return to_codec(child.topic).result.load(value)
+        return (await self._durable().call(child))[0]
 
     @overload
     async def call_many(
@@ -157,8 +160,7 @@ class AsyncJob(BaseJob[Body]):
         With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
         """
         children = describe_children(name, topic, (bodies, *more), options)
-        values = await self._durable().call(children)
-        return list(map(to_codec(children.topic).result.load, values))
+        return await self._durable().call(children)
 
     async def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker."""
@@ -179,7 +181,7 @@ class AsyncJob(BaseJob[Body]):
         """Returns the key and the value of the first branch to end, or raises that branch's error.
 
         The key is recorded in a step with this name, so no delay and no deploy can change the winner. If the
-        branch's error fails the attempt, the retry decides the race again.
+        branch's error escapes the handler, a retry or a redrive decides the race again.
 
         The other branches keep running. With `cancel_losers`, those that are calls of `wait_for_signal` or
         `sleep` are closed once the winner is final. They raise `RrmqError`, and a late signal is refused.

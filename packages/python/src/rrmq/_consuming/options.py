@@ -39,9 +39,16 @@ class WorkerOptions(TypedDict, total=False):
     shutdown_timeout: Duration | None
     """The time after which a stopping worker releases its running jobs. By default, there is no limit."""
     step_policy: StepPolicy | None
-    """The retry policy of every durable step. `job.with_policy` overrides the fields that it sets."""
-    strict_steps: bool
-    """Whether an attempt fails if the handler's steps differ from the recorded ones. It is off by default."""
+    """The retry policy of every durable step. `job.with_policy` overrides the fields that it sets.
+
+    Without either, a step takes the attempts and the backoff of its job.
+    """
+    strict_steps: bool | None
+    """Whether a job waits for another worker if the handler's steps differ from the recorded ones.
+
+    By default, it does, unless it has recorded its first step without strict steps. With `False`, steps are
+    matched by name alone, so a renamed step runs again.
+    """
     idle: Duration | None
     """How long a handler waits in a durable call before its job is suspended. The default is 1 second."""
     drain: Duration | None

@@ -20,7 +20,7 @@ from .._messages.delivery import Delivery, current_delivery
 from .._platform.loop import block_on, submit, wait_for_result
 from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
-from .._publishing.producer import BaseTopic, to_codec
+from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
@@ -60,7 +60,7 @@ class PolicySteps:
         self._policy = policy
 
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
-        """Works like `Job.step`, but retries `function` before the handler sees its error."""
+        """Works like `Job.step`, but retries `function` according to the policy."""
         return self._job._durable().step(name, self._policy, function, lambda _: function(*args, **kwargs))
 
     def step_with_context(
@@ -95,7 +95,8 @@ class Job(BaseJob[Body]):
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Calls `function` unless the step is already recorded, and returns the result's JSON form.
 
-        If the function fails, the call raises a copy of its exception, which is the same on every run. The
+        A failing function is retried with the attempts and the backoff of its job, and obeys a task's
+        `retry_on`. The call then raises a copy of the last exception, which is the same on every run. The
         copy has the class, the causes, and the JSON arguments and attributes, but no objects such as an HTTP
         response. If the class is no longer loaded, the call raises a base class or `StepFailed`.
         """
@@ -118,6 +119,15 @@ class Job(BaseJob[Body]):
         """Returns an object whose steps retry their functions according to `policy`."""
         return PolicySteps(self, policy)
 
+    def guard(self, name: str, *, before: str | Sequence[str] = (), removed: bool = False) -> bool:
+        """Returns whether to make the call `name`, which a deploy has added or removed.
+
+        For an added call, `before` names the calls that follow it in the older code. Omit it at the end of
+        the handler. A job that has passed that place skips the new call. With `removed`, only a job that has
+        already recorded the call makes it. The code without the guard can still continue every job.
+        """
+        return self._durable().guard(name, before, removed)
+
     @overload
     def call(self, name: str, task: TaskRef[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
     @overload
@@ -137,8 +147,7 @@ class Job(BaseJob[Body]):
         declared `dedup_id`, and the result is in its JSON form.
         """
         child = describe_child(args, kwargs)
-        [value] = self._durable().call(child)
-        return to_codec(child.topic).result.load(value)
+        return self._durable().call(child)[0]
 
     @overload
     def call_many(
@@ -165,8 +174,7 @@ class Job(BaseJob[Body]):
         With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
         """
         children = describe_children(name, topic, (bodies, *more), options)
-        values = self._durable().call(children)
-        return list(map(to_codec(children.topic).result.load, values))
+        return self._durable().call(children)
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker.

@@ -100,3 +100,17 @@ def _report_failure(delivery: Delivery, topic: str, error: BaseException, is_dea
         log.error("Job %s failed on attempt %d.", *about, exc_info=error)
     if delivery.span:
         end_span(delivery.span, error)
+
+
+@guarding("Logging")
+def report_step_failure(
+    delivery: Delivery, topic: str, step: str, attempt: int, error: Exception, *, is_error: bool
+) -> None:
+    """Reports a failed attempt of a step function, as an error or as a warning."""
+    if is_error:
+        capture(error, level="error", tags={"rrmq.job.dead": "false"})
+    level, text = (
+        logging.ERROR if is_error else logging.WARNING,
+        "Step %r of job %s in %r failed on attempt %d.",
+    )
+    log.log(level, text, step, delivery.id, topic, attempt, exc_info=error)

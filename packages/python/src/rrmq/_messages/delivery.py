@@ -50,10 +50,14 @@ class Delivery:
     # When the worker requested the lease or its latest extension. The lease cannot have started earlier.
     requested_at: float
     max_crashes: int | None = None
+    # The topic's backoff, unless it is the default.
+    topic_backoff: Json | None = None
     started_at: float = 0
     # A task's own timeout in seconds, and the only exceptions for which it is retried.
     timeout: float | None = None
     retry_on: tuple[type[BaseException], ...] | None = None
+    # A task's own value for the worker's option of this name.
+    strict_steps: bool | None = None
     # Whether a step function waits for a nested call, and since when a request has waited for the cluster.
     is_in_nested_wait: bool = False
     stalled_at: float = math.inf
@@ -196,7 +200,7 @@ def parse_received(response: Response, sent_at: float) -> tuple[list[Delivery], 
         keeps_result = "retains" in reply or "flow" in fields or "originalId" in fields
         max_crashes = fields.get("maxCrashes", reply.get("maxCrashes"))
         max_failures = fields.get("maxFailures", reply.get("maxFailures"))
-        shared = (keeps_result, max_failures, now, sent_at, max_crashes)
+        shared = (keeps_result, max_failures, now, sent_at, max_crashes, reply.get("backoff"))
         sizes = fields.pop("bodyBytes", None)
         if isinstance(sizes, list) or "bodies" in fields:
             bodies = fields.pop("bodies") if sizes is None else map(data.read, sizes)

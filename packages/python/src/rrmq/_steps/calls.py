@@ -62,8 +62,6 @@ class Finished:
     step: Step
     position: int
     error: Exception | None = None
-    # Whether another attempt of the job would get the same error.
-    is_final: bool = False
     # Whether the caller has picked up the result, or has stopped waiting for it.
     is_seen: bool = False
 
@@ -134,6 +132,8 @@ class Call:
     message: bytes = b""
     # The calls of one `call_many` share this object.
     group: object = None
+    # The name that the handler has given to a `call_many` or a signal queue, whose steps have a suffix.
+    series: str | None = None
 
     # The ledger owns the remaining fields.
     state: CallState = CallState.CLOSED
@@ -142,6 +142,9 @@ class Call:
     # Whether an update that records the start of the function has been queued.
     is_announced: bool = False
     is_cleanup: bool = False
+    # Whether a guard has added the call, and whether code without the call has since gone past its step.
+    is_added: bool = False
+    is_overtaken: bool = False
     # Whether the call followed a failure that has escaped, so that the next attempt may not make it.
     is_optional: bool = False
     # Whether the child has the key and the topic of its job.

@@ -17,12 +17,15 @@ PATIENCE_SECONDS_MIN = 0.01
 GAP_SECONDS_MAX = 60.0
 # Each failure of the job doubles the patience, up to six minutes, so that a slow run succeeds on a retry.
 DOUBLINGS_MAX = 7
+# With strict steps, each conflict doubles it too, up to 51 minutes.
+STRICT_DOUBLINGS_MAX = 10
 
 
 class OrderedCall(Protocol):
     after: int
     place: Place
     is_old: bool
+    is_overtaken: bool
     follows_work: bool
 
     @property
@@ -88,7 +91,7 @@ class ReplayOrder(Generic[C]):
     the recorded one.
     """
 
-    def __init__(self, delivery: Delivery, called: Container[Key], *, is_strict: bool) -> None:
+    def __init__(self, delivery: Delivery, called: Container[Key], is_strict: Callable[[], bool]) -> None:
         # The rank of the last result that was received. Each new call records it.
         self.position = 0
         # The rank of the last result that an earlier run acted on, or 0 if none has recorded its sequence.
@@ -166,7 +169,7 @@ class ReplayOrder(Generic[C]):
             return True
         # A step that is missing from a `gather` is worth only a spare attempt.
         is_doubtful = self.doubt is not None and (not self._has_dropped_parallel_step or self.has_free_retry)
-        is_careful = self._is_strict or is_doubtful
+        is_careful = self._is_strict() or is_doubtful
         return self._was_slow or self._may_call_winner or (is_careful and self.missing is not None)
 
     @property
@@ -232,6 +235,9 @@ class ReplayOrder(Generic[C]):
 
     def receive(self, turn: Turn[C]) -> None:
         call, step, self._stalled_since = turn.call, turn.step, None
+        if call.is_overtaken:
+            # The later calls were recorded without this result.
+            return
         if call.place == "added":
             self._patience /= 2
         elif self.skipped and not (self.doubt and self.doubt.lacks_reaction):
@@ -285,10 +291,10 @@ class ReplayOrder(Generic[C]):
                 moves[step.key] = Move(step, after, result, "behind" in step.fields)
         return list(moves.values())
 
-    def find_deadline(self, now: float, list_stalled: Callable[[], list[C]]) -> float:
+    def find_deadline(self, now: float, list_stalled: Callable[[], list[C]], doublings: int) -> float:
         """Returns when the stalled calls will have waited long enough, as far as that is needed at `now`."""
         since = self._stalled_since = now if self._stalled_since is None else self._stalled_since
-        factor: int = 1 if self.doubt else 2 ** min(self._delivery.current_attempt - 1, DOUBLINGS_MAX)
+        factor: int = 1 if self.doubt else 2**doublings
         patience = max(self._patience, PATIENCE_SECONDS_MIN)
         if now < since + patience * factor:
             return since + patience * factor
@@ -412,5 +418,7 @@ def _overtakes(step: Step, other: Step) -> bool:
 
 
 def _may_be_held(turn: Turn[C]) -> bool:
+    if turn.call.is_overtaken:
+        return False
     is_free = turn.call.place == "ordered" and turn.is_optional and not turn.acted_rank
     return turn.call.place != "added" and (turn.is_rerun or not is_free)

@@ -3,11 +3,12 @@
 import dataclasses
 import random
 from dataclasses import dataclass
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from .._common.durations import Duration, inherit_backoff_cap, to_ms
-from .._errors import Reject, RetryLater
-from .._messages.delivery import current_delivery
+from .._errors import RetryLater
+from .._handlers.failures import find_decider, is_rejection
+from .._messages.delivery import Delivery, current_delivery
 
 FAILURES_DEFAULT = 3
 BACKOFF_INITIAL_MS = 1000
@@ -18,7 +19,10 @@ DOUBLINGS_MAX = 40
 
 @dataclass(frozen=True, kw_only=True)
 class StepPolicy:
-    """Retries a step before the handler sees its error. `None` selects the worker's value or the default."""
+    """Replaces the retries that a step takes from its job, including the limits of a task's `retry_on`.
+
+    `None` selects the value in the worker's `step_policy`, or else the default.
+    """
 
     max_failures: int | Literal["unlimited"] | None = None
     """The number of failed attempts after which the error is final. The default is 3."""
@@ -62,15 +66,45 @@ def merge_policies(default: StepPolicy | None, own: StepPolicy | None) -> StepPo
     return dataclasses.replace(default, **given)
 
 
-def plan_retry(policy: StepPolicy, failures: int, raised: Exception) -> int | None:
-    """Returns the milliseconds until the next attempt, or `None` if the latest failure is final."""
+class Retries(NamedTuple):
+    """The limits of a step's own policy, or else those of its job."""
+
+    max_failures: int | None
+    initial_ms: int
+    max_ms: int
+    jitter: float
+    retry_on: tuple[type[BaseException], ...] | None
+
+    def is_last(self, attempt: int) -> bool:
+        return self.max_failures is not None and attempt >= self.max_failures
+
+    def is_final(self, attempt: int, raised: Exception) -> bool:
+        return self.is_last(attempt) or is_rejection(find_decider(raised), self.retry_on)
+
+    def choose_delay_ms(self, attempt: int, raised: Exception) -> int:
+        if isinstance(decider := find_decider(raised), RetryLater):
+            return decider.delay_ms
+        delay_ms = min(self.initial_ms << min(attempt - 1, DOUBLINGS_MAX), self.max_ms)
+        return round(delay_ms * (1 - self.jitter * random.random()))
+
+
+def resolve_retries(policy: StepPolicy | None, delivery: Delivery) -> Retries:
+    if policy is None:
+        return _inherit_retries(delivery)
     limit = policy.max_failures or FAILURES_DEFAULT
-    if isinstance(raised, Reject) or (limit != "unlimited" and failures >= limit):
-        return None
-    if isinstance(raised, RetryLater):
-        return raised.delay_ms
     initial_ms = BACKOFF_INITIAL_MS if policy.backoff_initial is None else to_ms(policy.backoff_initial)
     inherited_ms = inherit_backoff_cap(initial_ms, BACKOFF_MAX_MS)
     max_ms = inherited_ms if policy.backoff_max is None else to_ms(policy.backoff_max)
-    delay_ms = min(initial_ms << min(failures - 1, DOUBLINGS_MAX), max_ms)
-    return round(delay_ms * (1 - (policy.backoff_jitter or 0) * random.random()))
+    return Retries(
+        None if limit == "unlimited" else limit, initial_ms, max_ms, policy.backoff_jitter or 0, None
+    )
+
+
+def _inherit_retries(delivery: Delivery) -> Retries:
+    own = delivery.fields.get("backoff", {})
+    defaults = {"initialMs": BACKOFF_INITIAL_MS, "maxMs": BACKOFF_MAX_MS, "jitter": 0}
+    backoff = {**defaults, **(delivery.topic_backoff or {}), **own}
+    initial_ms, max_ms = backoff["initialMs"], backoff["maxMs"]
+    if "maxMs" not in own:
+        max_ms = inherit_backoff_cap(initial_ms, max_ms) if "initialMs" in own else max(max_ms, initial_ms)
+    return Retries(delivery.max_failures, initial_ms, max_ms, backoff["jitter"], delivery.retry_on)

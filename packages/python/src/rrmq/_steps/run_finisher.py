@@ -1,9 +1,11 @@
 """Ends a run. It records the remaining work, reports the outcome and unwinds the pending calls."""
 
 import asyncio
+from functools import partial
 
 from .._errors import Snooze
 from .calls import CallState
+from .conflicts import ConflictWait, StepConflict, has_room
 from .outbox import REFUSED_SECONDS
 from .own_children import OwnChildren
 from .run_context import RunContext
@@ -78,6 +80,9 @@ class RunFinisher:
             self._dispatcher.pass_results(is_nested_only=True)
         if self._link.send_updates():
             return
+        if is_behind and ledger.is_strict() and self._consumer.is_stopping:
+            # The wait for a missing call can take most of an hour.
+            return self._lifecycle.interrupt(Snooze(0))
         if is_behind:
             if not ledger.has(CallState.RUNNING):
                 self._slot.leave_while_draining()
@@ -88,6 +93,13 @@ class RunFinisher:
         if has_returned or is_late or not self._dispatcher.is_working():
             if has_returned:
                 self._output.send_final_progress()
+            conflict = self._lifecycle.own_error
+            # Without a record, nothing would limit the wait, so a job with no room for one fails its attempt.
+            if isinstance(conflict, StepConflict) and has_room(ledger.journal):
+                wait = ledger.conflicts.plan_wait(ledger.journal, self._delivery.id, conflict)
+                # The job is released instead if it cannot be suspended.
+                self._lifecycle.own_error = Snooze(wait.delay_ms / 1000)
+                return self._link.start(partial(self._wait_for_match, wait))
             self.finish()
 
     def finish(self) -> None:
@@ -108,6 +120,14 @@ class RunFinisher:
         self._ledger.unwind()
         if lifecycle.closed:
             lifecycle.closed.set_result(None)
+
+    async def _wait_for_match(self, wait: ConflictWait) -> None:
+        """Records a conflict, and suspends the job until it may try the next worker."""
+        await self._link.record_conflict(wait.batch)
+        if rejection := wait.find_rejection(self._ledger.journal):
+            self._lifecycle.own_error = rejection
+        elif await self._link.suspend() == "suspended":
+            self.discard()
 
     def _wait_for_unsent(self) -> None:
         """Keeps or releases a job whose handler has returned while a topic still refuses its children."""

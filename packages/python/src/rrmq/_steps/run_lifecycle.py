@@ -5,12 +5,16 @@ from time import monotonic
 
 from .._errors import Snooze
 from .._messages.delivery import Delivery
+from .conflicts import StepConflict
 from .differences import describe_mismatch
 from .host import StepHost
 from .ledger import Ledger
 from .link import Link
 from .run_state import RunState
 from .turns import Turns
+
+# A conflict is not the job's fault, so running functions get this long to finish, and are not repeated.
+CONFLICT_DRAIN_SECONDS = 600
 
 
 class RunLifecycle:
@@ -54,13 +58,16 @@ class RunLifecycle:
         """Ends the run without the handler, whose `except` block would take an unrecorded branch."""
         if self.own_error is None and not (self.state is RunState.DRAINING and self.handler_error):
             self.own_error = error
+            if isinstance(error, StepConflict):
+                self._ledger.conflicts.found = error.difference
         self.start_draining()
 
     def start_draining(self) -> None:
         if self.state is not RunState.DRAINING:
             self.state = RunState.DRAINING
             self._consumer.note_nested_wait(self._delivery, is_waiting=False)
-            self.drain_deadline = monotonic() + self._host.settings.drain
+            drain_min = CONFLICT_DRAIN_SECONDS if isinstance(self.own_error, StepConflict) else 0
+            self.drain_deadline = monotonic() + max(self._host.settings.drain, drain_min)
             self._link.stop_watching()
             if isinstance(self.own_error, Snooze):
                 self._ledger.record_sequence()
@@ -70,6 +77,8 @@ class RunLifecycle:
             elif self.handler_error and not self.own_error:
                 # A retry must not wait for a removed cleanup step, which `release` does not know.
                 self._ledger.record_sequence()
+                if not self._ledger.root.order.missing:
+                    self._ledger.conflicts.close(self._ledger.journal)
                 failures = self._ledger.failures
                 failures.release(self._ledger.root, self.handler_error, self._ledger.journal)
                 self.handler_error = failures.to_job_error(self.handler_error)

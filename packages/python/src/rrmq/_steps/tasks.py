@@ -13,7 +13,6 @@ from weakref import WeakKeyDictionary
 from .._common.durations import Duration
 from .._common.json import Json
 from .._common.schema import Schema
-from .._errors import RrmqError
 from .._handlers.returned import resolve
 from .._handlers.step_errors import load_error
 from .._messages.codec import encode
@@ -21,6 +20,7 @@ from .._messages.delivery import Delivery
 from .._platform.loop import await_on
 from .caller import Attempt, Caller, Children, Inbox, Work
 from .calls import Call, Finished, Outcome, Race, RaceFailure, Reply, Start
+from .conflicts import refuse_change
 from .host import StepHost
 from .policy import StepPolicy
 from .race_winner import Winner, dump_race_error, read_winner
@@ -137,8 +137,9 @@ class TaskCaller(Caller):
         recorded = read_winner(step) if step else None
         if recorded and recorded.key not in branches:
             text = f'The job recorded "{recorded.key}" as the winner of the race "{name}", but the race has'
-            text += " no such branch. Restore that branch until the older jobs have finished."
-            await self._refuse(name, RrmqError(text, "step-conflict"))
+            text += " no such branch."
+            advice = "Restore that branch until the older jobs have finished."
+            await self._refuse(name, refuse_change(text, advice, is_strict=self._run.is_strict()))
         key = recorded.key if recorded else await settled.get()
         branch = branches[key]
         if branch.cancelled():
@@ -165,8 +166,12 @@ class TaskCaller(Caller):
         call.reply = lambda reply: self._schedule(partial(self._overhear, replies, reply))
         if recorded:
             self._add(call)
-        elif not self._host.settings.is_strict:  # Strict steps would refuse it, but they keep the winner too.
-            call.outcome = Outcome(0, encode(winner._asdict()))
+            return key, failure
+        call.outcome = Outcome(0, encode(winner._asdict()))
+        if self._run.is_strict():
+            # The record must wait for the missing calls. Until then, the order of the steps keeps the winner.
+            self._add(call)
+        else:
             with self._calling(call):
                 self._receive(await replies.get())
         return key, failure
@@ -209,12 +214,21 @@ class TaskCaller(Caller):
                     attempt.value = await self._perform(attempt, run)
             return self._receive(reply).step.read_result()
 
+    async def guard(self, name: str, before: object, removed: object) -> bool:
+        replies, inbox = self._create_inbox()
+        guard = self._parse_guard(name, before, removed, inbox)
+        if isinstance(guard, Call):
+            self._add(guard)
+            await replies.get()
+            raise asyncio.CancelledError
+        return self._check_verdict(await await_on(self._run.evaluate(guard)))
+
     async def call(self, children: Children) -> list[Any]:
         replies, inbox = self._create_inbox()
         calls = self._create_children(children, inbox)
         with self._calling(*calls):
             steps = {each.call: each.step for each in [self._receive(await replies.get()) for _ in calls]}
-        return [steps[call].read_result() for call in calls]
+        return [children.load_result(steps[call]) for call in calls]
 
     async def sleep(self, name: str, duration: Duration) -> None:
         replies, inbox = self._create_inbox()

@@ -11,7 +11,7 @@ from .._messages.delivery import Delivery
 from .._platform.loop import block_on
 from .._platform.threads import SimpleQueue
 from .caller import Caller, Children, Suspended, Work
-from .calls import Finished, Reply, Start
+from .calls import Call, Finished, Reply, Start
 from .host import StepHost
 from .policy import StepPolicy
 
@@ -48,12 +48,21 @@ class ThreadCaller(Caller):
                     attempt.value = require_finished(run(attempt), f'Step "{name}"')
             return self._receive(reply).step.read_result()
 
+    def guard(self, name: str, before: object, removed: object) -> bool:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        guard = self._parse_guard(name, before, removed, inbox.put)
+        if isinstance(guard, Call):
+            self._add(guard)
+            inbox.get()
+            raise Suspended
+        return self._check_verdict(block_on(self._run.evaluate(guard)))
+
     def call(self, children: Children) -> list[Any]:
         inbox: SimpleQueue[Reply] = SimpleQueue()
         calls = self._create_children(children, inbox.put)
         with self._calling(*calls):
             steps = {each.call: each.step for each in (self._receive(inbox.get()) for _ in calls)}
-        return [steps[call].read_result() for call in calls]
+        return [children.load_result(steps[call]) for call in calls]
 
     def sleep(self, name: str, duration: Duration) -> None:
         inbox: SimpleQueue[Reply] = SimpleQueue()
@@ -74,6 +83,9 @@ class ThreadCaller(Caller):
             while not (payloads := self._receive_signal(inbox.get(), schema)):
                 pass
         return payloads[0]
+
+    def predict_end(self, error: BaseException | None) -> BaseException | None:
+        return block_on(self._run.predict_end(error))
 
     def close(self, error: BaseException | None) -> BaseException | None:
         """Ends the run, and returns the error that decides the job."""

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 from .._common.durations import to_ms
 from .._common.json import Json
 from .._consuming.dead_hook import DeadJob
+from .._steps.host import check_strict_steps
 
 # A task's topic allows one attempt, so `retry_on` alone would retry nothing. Celery also retries three times.
 RETRY_ON_FAILURES_DEFAULT = 4
@@ -27,12 +28,13 @@ class Rules(NamedTuple):
     timeout: float | None
     retry_on: tuple[type[BaseException], ...] | None
     on_dead: Callable[[DeadCall], object] | None
+    strict_steps: bool | None
 
 
 def split_options(given: Json) -> tuple[Rules, Json]:
     """Returns the rules, and the options of the task's jobs."""
     options = dict(given)
-    timeout, retry_on, on_dead = (options.pop(name, None) for name in Rules._fields)
+    timeout, retry_on, on_dead, strict_steps = (options.pop(name, None) for name in Rules._fields)
     if timeout is not None and not (timeout := to_ms(timeout) / 1000):
         raise ValueError("timeout must be more than 0 seconds.")
     if retry_on is not None:
@@ -44,4 +46,4 @@ def split_options(given: Json) -> tuple[Rules, Json]:
         options.setdefault("max_failures", RETRY_ON_FAILURES_DEFAULT)
     if on_dead is not None and not callable(on_dead):
         raise TypeError(f"on_dead must be a function, but it is {on_dead!r}.")
-    return Rules(timeout, retry_on, on_dead), options
+    return Rules(timeout, retry_on, on_dead, check_strict_steps(strict_steps)), options

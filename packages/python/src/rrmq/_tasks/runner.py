@@ -110,6 +110,7 @@ class Runner:
         task = self._require_task(job)
         args, kwargs = _load_call(task, job, self._deploy_seconds)
         job._delivery.retry_on = task._rules.retry_on
+        job._delivery.strict_steps = task._rules.strict_steps
         if task._rules.timeout:
             job._consumer.set_timeout(job._delivery, task._rules.timeout)
         elif task._rules.retry_on is not None:

@@ -120,7 +120,10 @@ def call_async(
             # `SystemExit` would stop the loop before the steps are recorded.
             error = raised
         if twin._caller:
-            error = await twin._durable().close(error)
+            verdict = await twin._durable().close(error)
+            # As with a regular function, the middleware sees the task's own exception.
+            job._verdict = (error, verdict) if error is not None and verdict is not None else None
+            del verdict
         if isinstance(error, KeyboardInterrupt) and current_thread() is main_thread():
             raise error
         if error is None:

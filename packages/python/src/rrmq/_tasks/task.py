@@ -73,8 +73,11 @@ class TopicTaskOptions(TaskOptions, total=False):
     retry_on: type[BaseException] | Sequence[type[BaseException]] | None
     """The only exceptions to retry, besides `RetryLater`. With it, the default of `max_failures` is 4.
 
-    Add `TimeoutError` to retry after `timeout`. The option does not apply to crashes and hard timeouts.
+    Add `TimeoutError` to retry after `timeout`. The option also applies to the steps that have no policy, but
+    not to crashes and hard timeouts.
     """
+    strict_steps: bool | None
+    """Replaces the worker's `strict_steps`."""
     on_dead: Callable[[DeadCall], object] | None
     """Works like the worker's `on_dead` and runs before it, but gets only the calls of this task.
 

@@ -70,10 +70,12 @@ class StepStore:
                 self._change(step, rank=update["rank"])
                 if "after" not in update:
                     continue
-            for name in update.keys() & {"after", "within", "queue"}:
+            for name in update.keys() & {"after", "within", "queue", "strict", "guarded"}:
                 step.setdefault(name, update[name])
             if "invalid" in update:
                 self._drop_signal(step, update["invalid"]["reason"])
+            elif "reopen" in update:
+                self._change(step, phase="failed")
             elif "caught" in update and "attempt" not in update:
                 self._change(step, phase="caught" if update["caught"] else "failed", error=update["error"])
             elif "started" in update:
@@ -155,16 +157,20 @@ class StepStore:
     def _record_outcome(self, step: Json, update: Json, attempt: Json) -> None:
         if "error" not in update:
             step.pop("error", None)
-            return self.finish(step, "completed", result=update["result"])
+            return self.finish(step, "completed", result=update.get("result"))
         step["errors"].append(update["error"]["message"])
         step.update(error=update["error"], failures=update["attempt"], failedIn=attempt)
         if "retryInMs" in update:
             self._change(step, phase="retrying", order=0)
-            self._clock.add(update["retryInMs"], partial(self.finish, step, "due"))
+            self._clock.add(update["retryInMs"], partial(self._end_backoff, step))
         elif update.get("caught"):
             self.finish(step, "caught")
         else:
             self.finish(step, "exhausted" if "exhausted" in update else "failed")
+
+    def _end_backoff(self, step: Json) -> None:
+        if step["phase"] == "retrying":
+            self.finish(step, "due")
 
     def _end_wait(self, step: Json) -> None:
         step["isOver"] = True

@@ -157,6 +157,43 @@ async def fulfill_async(context: Any, order: str, *, fails: bool = False) -> obj
         return [charge, "late"]
 
 
+@task(takes_context=True)
+@options(max_failures=2, backoff_initial=0.001)
+def ship(context: Any, answer: str) -> None:
+    try:
+        context.job.step("ship", _misbehave, "error")
+    except DeclinedError as error:
+        calls.append(answer)
+        raise (rrmq.RetryLater(0) if answer == "retry" else error) from None
+
+
+@task(takes_context=True)
+@options(max_failures=2, backoff_initial=0.001)
+async def ship_async(context: Any, answer: str) -> None:
+    try:
+        await context.job.step("ship", _misbehave, "error")
+    except DeclinedError as error:
+        calls.append(answer)
+        raise (rrmq.RetryLater(0) if answer == "retry" else error) from None
+
+
+def _notify(context: Any) -> None:
+    context.job.step("charge", int)
+    if not release.is_set():
+        context.job.wait_for_signal("packed")
+
+
+@task(takes_context=True)
+def notify(context: Any) -> None:
+    _notify(context)
+
+
+@task(takes_context=True)
+@options(strict_steps=False)
+def notify_by_name(context: Any) -> None:
+    _notify(context)
+
+
 def report_connection() -> list[int]:
     with connection.cursor() as cursor:
         cursor.execute("SELECT pg_backend_pid(), pg_sleep(0.02)")

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar, cast
 from django.tasks import TaskContext
 
 from ..._errors import Reject
-from ._options import check_function
+from ._options import check_function, read_strict_steps
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -56,7 +56,7 @@ def durable(function: F) -> F:
         def handle(job: object) -> None:
             values.append(function(add_job(context, job), *args, **kwargs))
 
-        _check_completed(run_handler(handle, max_failures=1))
+        _check_completed(run_handler(handle, max_failures=1, strict_steps=read_strict_steps(call)))
         return values[-1]
 
     @wraps(function)
@@ -70,7 +70,8 @@ def durable(function: F) -> F:
         async def handle(job: object) -> None:
             values.append(await function(add_job(context, job), *args, **kwargs))
 
-        _check_completed(await run_handler_async(handle, max_failures=1))
+        strict_steps = read_strict_steps(call_async)
+        _check_completed(await run_handler_async(handle, max_failures=1, strict_steps=strict_steps))
         return values[-1]
 
     return cast(F, call_async if inspect.iscoroutinefunction(function) else call)

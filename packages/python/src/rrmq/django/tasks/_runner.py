@@ -25,6 +25,7 @@ from ..._tasks.running import call_async, call_task, require_task
 from ._calls import Call, parse_call, round_trip
 from ._context import JobContext
 from ._ids import read_result_id
+from ._options import read_strict_steps
 from ._registry import find_task
 from ._results import (
     FAILED,
@@ -60,6 +61,7 @@ class Runner:
             call = parse_call(task, job.body, self._alias, self._queue)
         except (ValueError, InvalidTask) as error:
             raise Reject(f"The job is not a valid call of {job.name}.") from error
+        job._delivery.strict_steps = read_strict_steps(task.func)
         result = self._load_result(job, call)
         result.worker_ids[-1] = worker
         update(result, status=RUNNING, last_attempted_at=now)
@@ -80,12 +82,7 @@ class Runner:
         return result
 
     def _run(self, job: Job[Any], call: Call, result: AnyResult) -> object:
-        # An async task replaces the job, whose steps decide whether a failure is final.
-        current: BaseJob[Any] = job
-
         def invoke(given: BaseJob[Any]) -> Any:
-            nonlocal current
-            current = given
             context = [JobContext(task_result=result, job=given)] if call.task.takes_context else []
             return call_task(job, self._unknown_seconds, call.task.func, [*context, *call.args], call.kwargs)
 
@@ -96,12 +93,14 @@ class Runner:
             value = call_async(job, invoke, lambda run: async_to_sync(run)()) if is_async else invoke(job)
             value = _to_return_value(value)
         except BaseException as error:
-            if _is_final(current, error):
+            if _is_final(job, error):
                 result.errors.append(parse_failure(job._describe(error))[1])
                 self._finish(job, result, error)
             raise
         update(result, _return_value=value)
-        self._finish(job, result, None)
+        # A task that has left out recorded steps runs again.
+        if _predict_end(job, None) is None:
+            self._finish(job, result, None)
         return value
 
     def _finish(self, job: Job[Any], result: AnyResult, error: BaseException | None) -> None:
@@ -116,11 +115,17 @@ class Runner:
             task_finished.send_robust(self._sender, task_result=result)
 
 
-def _is_final(job: BaseJob[Any], error: BaseException) -> bool:
-    decider = find_decider(error)
+def _predict_end(job: Job[Any], error: BaseException | None) -> BaseException | None:
+    """Returns the error that will decide the job, which depends on the task's steps."""
+    error = job._apply_verdict(error)
+    return job._durable().predict_end(error) if job._caller else error
+
+
+def _is_final(job: Job[Any], error: BaseException) -> bool:
+    decider = find_decider(_predict_end(job, error) or error)
     if isinstance(decider, Snooze | Suspended):
         return False
-    return isinstance(decider, Reject) or job.is_last_attempt
+    return isinstance(decider, Reject) or job._delivery.is_last_attempt
 
 
 def _to_return_value(value: object) -> object:
