@@ -28,6 +28,7 @@ Work = Coroutine[Any, Any, str]
 # The timeout of a signal that arrives in time, and that of a `hung` step.
 DAY_SECONDS = 86_400
 HANG_SECONDS = 0.2
+LAST_STEPS = ("last1", "last2")
 PAYLOAD = Annotated[str, Field(pattern="-payload$")]
 
 output_lock = threading.Lock()
@@ -58,6 +59,33 @@ class Scope:
     # Makes the names in a loop unique.
     suffix: str = ""
     limiter: asyncio.Semaphore | None = None
+    # The calls that can follow the current statement, which the guard of an added step must name.
+    later: tuple[str, ...] = ()
+
+    def followed_by(self, *parts: Any) -> "Scope":
+        return replace(self, later=(*list_calls(list(parts), self.suffix), *self.later))
+
+    def repeating(self, body: list[Json], index: int, times: int) -> "Scope":
+        rest = (name for at in range(index + 1, times) for name in list_calls(body, f"{self.suffix}.{at}"))
+        return replace(self, suffix=f"{self.suffix}.{index}", later=(*rest, *self.later))
+
+
+def list_calls(part: Any, suffix: str) -> list[str]:
+    """Returns the names of the durable calls in a part of a program."""
+    match part:
+        case [*parts]:
+            return [name for each in parts for name in list_calls(each, suffix)]
+        case {"kind": "step" | "child" | "sleep" | "signal", "name": name}:
+            return [name + suffix]
+        case {"kind": "queue", "name": name, "arrivals": arrivals, "body": body}:
+            waits = [f"{name}{suffix}#{at + 1}" for at in range(len(arrivals))]
+            return [*waits, *list_calls({"kind": "loop", "times": len(arrivals), "body": body}, suffix)]
+        case {"kind": "loop", "times": times, "body": body}:
+            return [name for at in range(times) for name in list_calls(body, f"{suffix}.{at}")]
+        case {"kind": _}:
+            race = [part["name"] + suffix] if part.get("records") == "always" else []
+            return [*race, *list_calls(list(part.values()), suffix)]
+    return []
 
 
 class Run:
@@ -67,7 +95,10 @@ class Run:
         self.job = job
         self.is_threaded = setup["engine"] == "threads"
         self.children: str = setup["children"]
-        self.is_deployed: bool = job.body["deploys"] and setup["restarts"] > 0
+        self.is_strict: bool = setup["options"].get("strict_steps", True)
+        # With strict steps, the second restart rolls the deploy back, and the third one repeats it.
+        is_rolled_back = self.is_strict and setup["restarts"] == 2
+        self.is_deployed: bool = job.body["deploys"] and setup["restarts"] > 0 and not is_rolled_back
         self.id = f"{setup['restarts']}.{next(run_numbers)}"
         # The number of results and decisions that the run has reported.
         self.seen = 0
@@ -78,8 +109,9 @@ class Run:
             self.spawn(self.signal("stop", None))
         values = ["start"]
         try:
-            for statement in self.job.body["body"]:
-                values.append(await self.perform(statement, values[-1], Scope()))
+            body, scope = self.job.body["body"], Scope(later=LAST_STEPS)
+            for at, statement in enumerate(body):
+                values.append(await self.perform(statement, values[-1], scope.followed_by(body[at + 1 :])))
         except Exception as error:
             self.report("throws", value=describe(error))
             # One retry of the job is enough to see what it repeats.
@@ -98,7 +130,7 @@ class Run:
             self.report("performs", name, "1", seen=seen)
             performed.append(name)
 
-        for name in ("last1", "last2"):
+        for name in LAST_STEPS:
             await self.resolve(self.job.step(name, work, name, self.seen))
             if performed:
                 raise rrmq.Snooze(0)
@@ -149,8 +181,8 @@ class Run:
         return value
 
     async def block(self, block: list[Json], value: str, scope: Scope) -> str:
-        for statement in block:
-            value = await self.perform(statement, value, scope)
+        for at, statement in enumerate(block):
+            value = await self.perform(statement, value, scope.followed_by(block[at + 1 :]))
         return value
 
     async def perform(self, op: Json, value: str, scope: Scope) -> str:
@@ -167,7 +199,7 @@ class Run:
             case "progress":
                 self.job.progress(name)
             case "change":
-                await self.block(op["after" if self.is_deployed else "before"], value, scope)
+                await self.change(op, value, scope.followed_by(op.get("next")))
             case "parallel":
                 return await self.parallel(op, name, value, scope)
             case "timeout":
@@ -184,16 +216,27 @@ class Run:
                     return await self.block(op["body"], value, scope)
             case "loop":
                 for index in range(op["times"]):
-                    inner = replace(scope, suffix=f"{scope.suffix}.{index}")
-                    value = await self.block(op["body"], value, inner)
+                    value = await self.block(
+                        op["body"], value, scope.repeating(op["body"], index, op["times"])
+                    )
             case "try":
-                return await self.guard(op, value, scope)
+                return await self.attempt(op, value, scope)
             case "queue":
                 return await self.read_queue(op, name, value, scope)
             case kind:
                 os.write(2, f'The statement "{kind}" is unknown.\n'.encode())
                 os._exit(1)
         return await self.perform(op["next"], value, scope) if "next" in op else value
+
+    async def change(self, op: Json, value: str, scope: Scope) -> None:
+        if not (self.is_deployed and self.is_strict):
+            await self.block(op["after" if self.is_deployed else "before"], value, scope)
+            return
+        for calls, options in [(op["before"], {"removed": True}), (op["after"], {"before": scope.later})]:
+            for each in calls:
+                verdict = self.job.guard(each["name"] + scope.suffix, **options)
+                if verdict if self.is_threaded else await verdict:
+                    await self.perform(each, value, scope)
 
     async def call(self, op: Json, name: str, scope: Scope) -> str:
         if op["kind"] == "step":
@@ -216,8 +259,9 @@ class Run:
         seen, has_policy, hangs = self.seen, "maxFailures" in op, op["pace"] == "hung"
 
         async def work() -> str:
-            attempt = self.job.step_attempt if has_policy else 1
-            fails = attempt <= op["failures"]
+            attempt = self.job.step_attempt
+            # A step that uses up its attempts also fails when a snooze gives it another one.
+            fails = attempt <= op["failures"] or op["failures"] >= op.get("maxFailures", 1)
             self.report("performs", name, str(attempt), seen=seen)
             while hangs and fails and not self.job.cancelled:
                 await self.pause(0.05)
@@ -256,11 +300,17 @@ class Run:
             payload = self.resolve(next(loop, None) if self.is_threaded else anext(loop, None))
             value = await self.observe("receives", name, payload)
             if value != "None":
-                value = await self.block(op["body"], value, replace(scope, suffix=f"{scope.suffix}.{done}"))
+                waits = (f"{queue}#{at + 1}" for at in range(done + 1, len(op["arrivals"])))
+                inner = replace(scope, later=(*waits, *scope.later))
+                value = await self.block(
+                    op["body"], value, inner.repeating(op["body"], done, len(op["arrivals"]))
+                )
         return value
 
     async def parallel(self, op: Json, name: str, value: str, scope: Scope) -> str:
-        inner = replace(scope, limiter=asyncio.Semaphore(op["limit"])) if "limit" in op else scope
+        inner = scope.followed_by({**op, "branches": []})
+        if "limit" in op:
+            inner = replace(inner, limiter=asyncio.Semaphore(op["limit"]))
 
         async def run_branch(index: int, block: list[Json]) -> str:
             return f"{index}:{await self.block(block, value, inner)}"
@@ -296,13 +346,14 @@ class Run:
                 return first.result()
         return (await finished.get()).result()
 
-    async def guard(self, op: Json, value: str, scope: Scope) -> str:
+    async def attempt(self, op: Json, value: str, scope: Scope) -> str:
+        inner = scope.followed_by(op["cleanup"])
         try:
-            return await self.block(op["body"], value, scope)
+            return await self.block(op["body"], value, inner.followed_by(op.get("onError")))
         except Exception as error:
             if "onError" not in op:
                 raise
-            value = await self.block(op["onError"], f"caught {describe(error)}", scope)
+            value = await self.block(op["onError"], f"caught {describe(error)}", inner)
             if op["rethrows"]:
                 raise
             return value

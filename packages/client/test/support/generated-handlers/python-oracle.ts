@@ -1,5 +1,5 @@
 /** Judges the history of a job that ran on real clocks. No check depends on how long anything took. */
-import type { Statement } from './program.ts';
+import { type Statement, isOuterStep } from './program.ts';
 
 export interface HistoryEvent {
   readonly job: number;
@@ -41,12 +41,6 @@ const isFailure = (value: string): boolean => value.startsWith('threw');
 const listSeen = (history: History, run: string): History =>
   history.filter((each) => each.run === run && ['receives', 'decides'].includes(each.kind));
 
-const isPlain = (history: History, step: string): boolean =>
-  history.some(
-    ({ name, statement }) =>
-      name === step && statement?.kind === 'step' && statement.maxFailures === undefined,
-  );
-
 /** Describes the first rule that a job has broken. */
 export function findViolation(history: History, ending: Ending): string | undefined {
   const last = history.findLast(({ kind }) => kind === 'starts')?.run;
@@ -75,13 +69,23 @@ function findInventedResult(history: History): string | undefined {
   return undefined;
 }
 
+/** Lists the failures that a run has received after calling one of the last steps, each of which ends in a snooze. */
+const listPostponed = (history: History): string[] =>
+  history
+    .filter(({ kind, name }) => kind === 'performs' && name.startsWith('last'))
+    .flatMap(({ run, seen }) => listSeen(history, run).slice(seen))
+    .flatMap(({ name, value }) => (isFailure(value) ? [name] : []));
+
 function findRepeatedWork(history: History): string | undefined {
+  const postponed = listPostponed(history);
+  // A postponed step gets another attempt, and so do the failed steps inside it.
+  const mayRepeat = (name: string): boolean =>
+    postponed.includes(name) || postponed.some(isOuterStep);
   const recorded = new Set<string>();
   /** The latest attempt of each step, and the ID of each child. */
   const started = new Map<string, string>();
   for (const { kind, run, name, value } of history) {
-    // A step without a policy can run again after a failure. `findOtherBranch` notices if that changes anything.
-    if (kind === 'receives' && !(isFailure(value) && isPlain(history, name))) recorded.add(name);
+    if (kind === 'receives' && !(isFailure(value) && mayRepeat(name))) recorded.add(name);
     if (kind !== 'performs' && kind !== 'publishes') continue;
     const previous = started.get(name) ?? value;
     started.set(name, value);
@@ -94,7 +98,6 @@ function findRepeatedWork(history: History): string | undefined {
 
 /** Checks that all effects, and the end of the last run, follow from the same results and the same winners. */
 function findOtherBranch(history: History, end: HistoryEvent | undefined): string | undefined {
-  const open = listOpenNames(history);
   const facts = new Map<string, HistoryEvent>();
   for (const effect of history) {
     if (effect.kind !== 'performs' && effect.kind !== 'publishes' && effect !== end) continue;
@@ -102,27 +105,9 @@ function findOtherBranch(history: History, end: HistoryEvent | undefined): strin
       const { name, run, value } = event;
       const fact = facts.get(name) ?? event;
       facts.set(name, fact);
-      if (fact.value !== value && !open.has(name))
+      if (fact.value !== value)
         return `Run ${run} acted on ${name} being "${value}", but run ${fact.run} acted on "${fact.value}".`;
     }
   }
   return undefined;
-}
-
-/**
- * Lists what may differ between runs. If an error has escaped, a failed step without a policy may run again. It then ends
- * at another time, which can change the later winners.
- */
-function listOpenNames(history: History): Set<string> {
-  if (!history.some(({ kind }) => kind === 'throws')) return new Set();
-  const mayRepeat = ({ name, value }: HistoryEvent): boolean =>
-    isFailure(value) && isPlain(history, name);
-  const open = history
-    .filter(({ kind }) => kind === 'starts')
-    .flatMap(({ run }) => {
-      const seen = listSeen(history, run);
-      const later = seen.slice(seen.some(mayRepeat) ? seen.findIndex(mayRepeat) : Infinity);
-      return later.filter((each) => each.kind === 'decides' || mayRepeat(each));
-    });
-  return new Set(open.map(({ name }) => name));
 }

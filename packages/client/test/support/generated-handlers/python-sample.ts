@@ -30,6 +30,9 @@ export const BATCH_SIZE = 30;
 /** How each worker but the last one ends. */
 const ENDINGS = ['SIGKILL', 'SIGTERM', 'SIGKILL'] as const;
 
+/** Every fourth seed turns strict steps off, and deploys without guards. */
+const isStrict = (seed: number): boolean => seed % 4 !== 0;
+
 /** Only a failing batch takes this long. */
 const BATCH_MS_MAX = 120_000;
 
@@ -48,8 +51,7 @@ function listSamples(engine: Engine, seed: number): Sample[] {
     const program = programs.find((each) =>
       engine === 'threads' ? suitsThreads(each) : samples.length % 2 === 0 || hasRace(each),
     );
-    // A run waits many seconds for a removed step, which would double the time of the default seed.
-    const deploys = change === 'adds' || (change === 'removes' && seed % 2 === 0);
+    const deploys = change === 'adds' || change === 'removes';
     if (program !== undefined) samples.push({ ...program, deploys });
   }
   return samples;
@@ -152,13 +154,18 @@ function startWorker(setup: object, onEvent: (event: HistoryEvent) => void): Chi
 /** Runs one worker after another, until `finished` resolves. Returns the number of restarts. */
 async function runWorkers(
   setup: object,
-  random: Random,
+  seed: number,
   jobs: readonly SampleJob[],
   finished: Promise<unknown>,
 ): Promise<number> {
+  const random = new Random('workers', seed);
   for (let restarts = 0; ; restarts++) {
     const signal = ENDINGS[restarts];
-    const options = { concurrency: random.pick([4, 32]), idle: random.pick([0.001, 0.001, 0.05]) };
+    const options = {
+      concurrency: random.pick([4, 32]),
+      idle: random.pick([0.001, 0.001, 0.05]),
+      ...(!isStrict(seed) && { strict_steps: false }),
+    };
     // Counting only new results spreads the restarts over the jobs' progress, however slow the machine is.
     let resultsLeft = random.integer(BATCH_SIZE, 2 * BATCH_SIZE);
     const child = startWorker({ ...setup, restarts, options }, (event) => {
@@ -186,7 +193,8 @@ export async function runBatch(
   seed: number,
 ): Promise<{ readonly failures: string[]; readonly restarts: number; readonly runs: number }> {
   const names = { topic: `${engine}-${seed}`, children: `${engine}-${seed}-children` };
-  const settings = { maxFailures: 100, backoff: { initialMs: 10, maxMs: 10 } };
+  // A failing step without a policy uses all of these attempts.
+  const settings = { maxFailures: 15, backoff: { initialMs: 10, maxMs: 10 } };
   const retention = { maxMessages: BATCH_SIZE };
   await client.topics.put(names.topic, { ...settings, retention, leaseMs: 1500 });
   await client.topics.put(names.children, settings);
@@ -203,8 +211,7 @@ export async function runBatch(
     });
   try {
     const finished = Promise.all(jobs.map((job) => job.awaitEnd()));
-    const random = new Random('workers', seed);
-    const restarts = await runWorkers({ ...names, engine, url }, random, jobs, finished);
+    const restarts = await runWorkers({ ...names, engine, url }, seed, jobs, finished);
     const runs = jobs.flatMap(({ history }) => history).filter(({ kind }) => kind === 'starts');
     return {
       failures: jobs.flatMap((job) => job.describeFailure(engine)),
