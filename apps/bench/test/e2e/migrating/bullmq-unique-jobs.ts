@@ -80,7 +80,6 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
       const after = (delayMs: number) =>
         ({
           dedupId: 'report-7',
-          key: 'report-7',
           dedupUntil: 'started',
           onDuplicate: 'replace',
           delayMs,
@@ -112,7 +111,6 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
       })) {
         await side.add(label, {
           dedupId: 'report-7',
-          key: 'report-7',
           dedupUntil: 'started',
           onDuplicate: 'replace',
           delayMs,
@@ -131,7 +129,6 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
         dedupId: 'report-7',
         dedupUntil: 'started',
         onDuplicate: 'replace',
-        key: 'report-7',
       }),
   },
 };

@@ -77,7 +77,8 @@ class StoredJob:
     def __init__(self, cluster: "Cluster", topic: Topic, message: Json) -> None:
         self.id = f"{cluster.id_prefix}1-{len(cluster.jobs) + 1}"
         self.topic = topic
-        self.message = message
+        is_debounced = message.get("onDuplicate") == "replace"
+        self.message = {"key": message["dedupId"], **message} if is_debounced else message
         self.state: Literal["delayed", "ready", "leased", "waiting", "completed", "dead"] = "delayed"
         self.output = OutputStore()
         self.steps = StepStore(cluster.clock, self.output, self._wake)
