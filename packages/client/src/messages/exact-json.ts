@@ -7,49 +7,44 @@ import { randomUUID } from '../platform/runtime.ts';
 
 export type Parse = (text: string) => unknown;
 
-/** A number keeps the digits of every shorter integer. */
-const DIGITS_MIN = 16;
+/** Matches a whole number token with 16 or more digits. A number keeps the digits of every shorter integer. */
+const LONG_INTEGER = /(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g;
 
-const isDigit = (code: number): boolean => code >= 0x30 && code <= 0x39;
-
-/** Lists the start and end of each integer whose digits a number would change. Some of them may be inside strings. */
-function findLongIntegers(json: string): (readonly [number, number])[] | undefined {
-  let found: (readonly [number, number])[] | undefined;
-  // Every long integer covers one of these positions, so the search skips most of an ordinary text.
-  for (let at = DIGITS_MIN - 1; at < json.length; at += DIGITS_MIN) {
-    if (!isDigit(json.charCodeAt(at))) continue;
-    let start = at;
-    while (start > 0 && isDigit(json.charCodeAt(start - 1))) start--;
-    while (at < json.length && isDigit(json.charCodeAt(at))) at++;
-    if (at - start < DIGITS_MIN) continue;
-    if (json[start - 1] === '-') start--;
-    const isFraction = /[.eE+]/.test(json.charAt(start - 1) + json.charAt(at));
-    if (isFraction || json[start - 1] === '"') continue;
-    const digits = json.slice(start, at);
-    if (String(Number(digits)) !== digits) (found ??= []).push([start, at]);
+/** Returns whether a parsed value has a number that may have been rounded. This is all that an ordinary value costs. */
+function hasLargeNumber(value: unknown): boolean {
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  if (typeof value !== 'object' || value === null) return false;
+  // The loops test numbers themselves, because a call for each one would double the time.
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index++) {
+      const part: unknown = value[index];
+      if (typeof part === 'number') {
+        if (Math.abs(part) > Number.MAX_SAFE_INTEGER) return true;
+      } else if (typeof part === 'object' && hasLargeNumber(part)) return true;
+    }
+    return false;
   }
-  return found;
+  for (const name in value) {
+    const part = (value as Record<string, unknown>)[name];
+    if (typeof part === 'number') {
+      if (Math.abs(part) > Number.MAX_SAFE_INTEGER) return true;
+    } else if (typeof part === 'object' && hasLargeNumber(part)) return true;
+  }
+  return false;
 }
 
-/** Turns the long integers of valid JSON into strings. Returns `undefined` if there are none. */
-function quoteLongIntegers(json: string): string | undefined {
-  const found = findLongIntegers(json);
-  if (found === undefined) return undefined;
-  let quoted = '';
-  let copied = 0;
+/** Turns each integer of valid JSON into a string if a number would change its digits. */
+function quoteLongIntegers(json: string): string {
   let open = json.indexOf('"');
   let close = -1;
-  for (const [start, end] of found) {
+  return json.replaceAll(LONG_INTEGER, (digits, start: number) => {
     while (open !== -1 && open < start) {
       close = closingQuote(json, open);
       open = json.indexOf('"', close + 1);
     }
     const isInString = close > start;
-    if (isInString) continue;
-    quoted += `${json.slice(copied, start)}"${json.slice(start, end)}"`;
-    copied = end;
-  }
-  return copied === 0 ? undefined : quoted + json.slice(copied);
+    return isInString || String(Number(digits)) === digits ? digits : `"${digits}"`;
+  });
 }
 
 /** Replaces each number in `rounded` with a `bigint` if `quoted` has a string in the same place. */
@@ -65,8 +60,9 @@ function restoreIntegers(rounded: unknown, quoted: unknown): unknown {
 /** Works like `JSON.parse`, but returns a `bigint` if a number would change an integer's digits, and then calls `onBigint`. */
 export function parseExact(text: string, onBigint?: () => void): unknown {
   const value: unknown = JSON.parse(text);
+  if (!hasLargeNumber(value)) return value;
   const quoted = quoteLongIntegers(text);
-  if (quoted === undefined) return value;
+  if (quoted.length === text.length) return value;
   onBigint?.();
   return restoreIntegers(value, JSON.parse(quoted));
 }

@@ -140,6 +140,17 @@ async function publishWithoutDeleting(): Promise<void> {
     await embedded[Symbol.asyncDispose]();
   });
 
+  it('keeps the digits of a 64-bit integer', async () => {
+    const body = { id: 1234567890123456789n };
+    await enqueue(pool, topic, body);
+    await using _ = await relay();
+    expect(await untilBodies(1)).toEqual([body]);
+  });
+
+  it('refuses an unknown option of the relay', async () => {
+    await expect(relay({ pollInterval: 20 } as object)).rejects.toThrow('no option "pollInterval"');
+  });
+
   it.each<[string, (work: Work) => Promise<unknown>]>([
     ['pg', transact],
     ['Drizzle', (work) => drizzle(pool).transaction(work)],
@@ -616,15 +627,4 @@ async function publishWithoutDeleting(): Promise<void> {
       expect((await listBodies(topic, remote)).toSorted(byKey)).toEqual(committed.toSorted(byKey));
     });
   });
-});
-
-it('a 64-bit integer keeps its digits in the outbox', async () => {
-  const body = { id: 1234567890123456789n };
-  await enqueue(pool, topic, body);
-  await using _ = await relay();
-  expect(await untilBodies(1)).toEqual([body]);
-});
-
-it('the relay refuses an unknown option', async () => {
-  await expect(relay({ pollInterval: 20 } as object)).rejects.toThrow('no option "pollInterval"');
 });
