@@ -136,7 +136,7 @@ describe('rrmq work --keep-output', () => {
     ['every attempt', 'printf "try $RRMQ_ATTEMPT"; [ "$RRMQ_ATTEMPT" = 2 ]', 'try 1\ntry 2\n'],
   ])('stores %s', async (_, script, text) => {
     await work(script, '--keep-output');
-    expect((await show(['-f'])).out).toBe(text);
+    expect((await show(['-f', '-o', 'table'])).out.replaceAll(/^── .*\n/gm, '')).toBe(text);
   });
 
   it('is off by default', async () => {
