@@ -1,6 +1,6 @@
 import type { ScheduleBody } from '@rrmq/contract/internal';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { call, ifMatch, saveDefinition, schedulePath } from '../api.ts';
+import { call, saveDefinition, schedulePath } from '../api.ts';
 import {
   Choice,
   DurationField,
@@ -205,7 +205,8 @@ function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedul
       const response = await call<'putSchedule'>(schedulePath(replaced?.name ?? unused), {
         method: 'PUT',
         query: { dryRun: true },
-        ...(replaced && { headers: ifMatch(replaced) }),
+        // The header allows another topic. A preview changes nothing, so it accepts any version.
+        ...(replaced && { headers: { 'If-Match': '*' } }),
         body: { ...plan, message: { body: null } },
         signal,
       }).catch(messageOf);
