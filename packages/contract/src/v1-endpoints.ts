@@ -122,7 +122,7 @@ export const v1Endpoints = {
     examples: [
       {
         headers: { 'Content-Type': 'application/vnd.rrmq.backup' },
-        answer: { topics: 1, messages: 3 },
+        answer: { topics: 1, messages: 3, paused: { topics: 1, schedules: 0 } },
       },
     ],
   },
@@ -139,7 +139,7 @@ export const v1Endpoints = {
     body: undefined,
     replies: { 200: resumedSchema },
     errors: ['restoring'],
-    examples: [{ answer: { topics: 0, schedules: 0, skipped: [] } }],
+    examples: [{ answer: { topics: 1, schedules: 0, skipped: [] } }],
   },
   getOpenApi: {
     method: 'GET',

@@ -216,21 +216,21 @@ withBrowser('Jobs and flows in a browser', () => {
   });
 
   it('explains a failed fan-out of 50, redrives the cause, and follows the flow to its end', async () => {
-    await Promise.all(['pages', 'totals'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
+    await Promise.all(['scans', 'totals'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
     const names = Array.from({ length: 50 }, (_, index) =>
       index === 0 ? MARKUP : `page-${index}`,
     );
     const { id } = await post('flows', {
       messages: [
-        ...names.map((name) => ({ name, topic: 'pages', body: 1 })),
+        ...names.map((name) => ({ name, topic: 'scans', body: 1 })),
         { name: 'sum', topic: 'totals', body: 1, after: names },
       ],
     });
-    const [first, ...rest] = await lease('pages', 50);
-    for (const token of rest) await post('topics/pages/ack', { tokens: [token], result: MARKUP });
+    const [first, ...rest] = await lease('scans', 50);
+    for (const token of rest) await post('topics/scans/ack', { tokens: [token], result: MARKUP });
     await using tab = await open('topics/totals?state=waiting');
     await seesRow(tab, /<img .* sum/);
-    await post('topics/pages/reject', { tokens: [first], reason: TRACE });
+    await post('topics/scans/reject', { tokens: [first], reason: TRACE });
     await tab.follow('Flows');
     await seesRow(tab, /sum flow-\d+ failed 49 of 51 completed, 2 failed/);
     await tab.follow(`sum ${id}`);
@@ -249,7 +249,7 @@ withBrowser('Jobs and flows in a browser', () => {
     await tab.press('Redrive 1 failed step');
     await tab.confirm('Redrive');
     await tab.sees('Redrove 1 step.');
-    await post('topics/pages/ack', { tokens: await lease('pages') });
+    await post('topics/scans/ack', { tokens: await lease('scans') });
     const tokens = await lease('totals');
     await post('topics/totals/progress', { tokens, progress: 75 });
     await tab.press('sum 75% totals');

@@ -115,7 +115,7 @@ const canRun = hasCelery() && installedProxies().includes('haproxy');
 
 (canRun ? describe : describe.skip)('Celery and FIFO consumers', () => {
   it(`lose no message and keep order through ${KILLS} leader kills`, async () => {
-    await using cluster = await TestCluster.start(3);
+    await using cluster = await TestCluster.start(3, ['--no-require-tokens']);
     await using proxy = await RunningProxy.start('haproxy', cluster.urls);
     const sqs = connectSqs(proxy.origin);
     const Attributes = { FifoQueue: 'true', VisibilityTimeout: '2' };

@@ -98,7 +98,7 @@ describe('waiting for a job', () => {
     await using other = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
     for (const body of [1, 2, 3]) await other.topic(topic.name).publishAndWait(body);
     expect(calls.filter((call) => call === 'getTopic')).toHaveLength(1);
-    await other.topics.put(topic.name, {});
+    await other.topics.put(topic.name, {}, { ifMatch: '*' });
     expect(await errorOf(other.topic(topic.name).publishAndWait(4))).toMatchObject({
       code: 'no-retention',
       outcome: 'none',
