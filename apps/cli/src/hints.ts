@@ -234,6 +234,8 @@ const hints: Hints = {
   'body-too-large':
     'Send less data. The limit is 8 MiB per job. Text counts with its JSON escapes.',
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
+  'duplicate-of-dead-letter':
+    'Run `rrmq dead redrive` to retry that job, or `rrmq cancel` to delete it.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',
   'unknown-flow': 'Run `rrmq flow ls` to list the flow IDs.',
   'schedule-exists':

@@ -264,10 +264,14 @@ describe('other commands', () => {
     expect((await run('schedule show T')).out).toContain('\nmessage\tb\n');
   });
 
-  it('cancel frees a deduplication ID', async () => {
+  it.each([
+    ['', false],
+    [' --free-dedup-id', false],
+    [' --no-free-dedup-id', true],
+  ])('cancel%s keeps a deduplication ID: %s', async (flag, duplicate) => {
     const { id } = await topic.publish('a', { dedupId: 'once' });
-    await run(`cancel T ${id} --free-dedup-id`);
-    expect(await topic.publish('b', { dedupId: 'once' })).toMatchObject({ duplicate: false });
+    await run(`cancel T ${id}${flag}`);
+    expect(await topic.publish('b', { dedupId: 'once' })).toMatchObject({ duplicate });
   });
 
   it('dead reasons groups dead letters', async () => {

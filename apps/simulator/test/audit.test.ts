@@ -99,7 +99,8 @@ describe('the log audit', () => {
     const audited = await AuditedMachine.open(create, publish('a'));
     const token = tokenOf(audited.run(receive));
     const settled = [{ ok: true, already: false }] as const;
-    expect(() => audited.fake(ack(token), { ...SETTLED, settled }, LEASE_MS)).toThrow(
+    const release = { kind: 'settle', topic: 't', settle: [{ action: 'release', token }] } as const;
+    expect(() => audited.fake(release, { ...SETTLED, settled }, LEASE_MS)).toThrow(
       'succeeded 0 ms after the lease expired',
     );
   });

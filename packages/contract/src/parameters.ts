@@ -227,7 +227,15 @@ export const v1Parameters = {
     in: 'query',
     name: 'freeDedupId',
     schema: trueOrFalse,
-    summary: 'If `true`, the `dedupId` of the message can be published again immediately.',
+    summary:
+      'Whether the `dedupId` of the message can be published again immediately. By default it can, unless the outbox generated it. It has no effect with `dedupStrict`.',
+  },
+  predecessor: {
+    in: 'query',
+    name: 'predecessor',
+    schema: anyString.regex(/^\d{1,15}-\d{1,15}$/, 'must be a job ID such as 1-42'),
+    summary:
+      'The ID of a unique job whose handler is publishing its own successor. That job and older ones do not make a message with `dedupUntil` a duplicate.',
   },
   search: {
     in: 'query',

@@ -67,6 +67,8 @@ export const problemCodes = {
   'subscription-loop': none(409, false, 'Subscription would create a loop'),
   /** `keys.byPriority` cannot be turned on or off until no ready job has a key. */
   'keyed-backlog': none(409, false, 'Topic has ready jobs with keys'),
+  /** The deduplication window has ended, but a dead letter still has the `dedupId`. Redrive or delete that job. */
+  'duplicate-of-dead-letter': none(409, false, 'Deduplication ID belongs to a dead letter'),
   /** The message is leased, is a dead letter, or has expired. */
   'not-waiting': none(409, false, 'Message is not ready or delayed'),
   /** Only a completed message can be replayed. */
@@ -208,6 +210,10 @@ export const problemSchema = /* @__PURE__ */ (() =>
       'The path of an invalid field, such as `backoff.maxMs`, or the name of an invalid parameter. Some validation errors omit it.',
     ],
     topic: [anyString.exactOptional(), 'The topic that rejected a step of a new flow, if one did.'],
+    deadLetter: [
+      anyString.exactOptional(),
+      'For `duplicate-of-dead-letter`, the ID of the job that has the `dedupId`.',
+    ],
     subscriber: [anyString.exactOptional(), 'The subscriber that rejected a publish, if one did.'],
     blocked: [
       z.array(integer).exactOptional(),

@@ -393,9 +393,9 @@ export const TOPIC_SETTINGS = {
     feature: 'lateAcks',
     label: 'Late acks',
     flag: '--late-acks',
-    help: 'Accept an ack after its lease has ended, until the next delivery',
+    help: 'Also accept late extensions, and acks after a nack or a release',
     description:
-      'Whether a delivery can be acked or extended after its lease has ended, as long as the message has not been delivered again.',
+      'Whether an expired lease can be extended, and a delivery can be acked after a nack or a release, until the message is delivered again. An ack after an expiry does not need this setting.',
   },
   dedupStrict: {
     kind: 'switch',
@@ -405,7 +405,7 @@ export const TOPIC_SETTINGS = {
     flag: '--dedup-strict',
     help: 'End the deduplication window even if the job is still in the topic',
     description:
-      'Whether a `dedupId` is forgotten after `dedupMs`, even if its message is still in the topic. Messages then do not show their `dedupId`.',
+      'Whether a `dedupId` is remembered for exactly `dedupMs`, even if its message is canceled or is still in the topic. Messages then do not show their `dedupId`.',
   },
   delayMs: {
     kind: 'duration',

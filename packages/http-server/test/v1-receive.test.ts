@@ -439,13 +439,14 @@ describe('POST /v1/topics/{topic}/settle', () => {
     ]);
   });
 
-  it('rejects the token of an expired lease', async () => {
+  it('accepts only an ack with the token of an expired lease', async () => {
     await using calls = await TopicCalls.start();
     const [token] = await calls.lease('a');
     calls.node.group.nowMs += 30_000;
-    expect(await calls.settle({ ack: [token] })).toEqual([
+    expect(await calls.settle({ release: [token] })).toEqual([
       { token, ok: false, code: 'lease-lost' },
     ]);
+    expect(await calls.settle({ ack: [token] })).toEqual([{ token, ok: true }]);
   });
 
   it('settles parts of a batch by its token, and merges adjacent results', async () => {

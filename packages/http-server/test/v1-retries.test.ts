@@ -157,7 +157,8 @@ describe('a schedule', () => {
 
 describe('a cancellation', () => {
   it.each([
-    ['DELETE', 'messages/1-1', undefined, true],
+    ['DELETE', 'messages/1-1', undefined, false],
+    ['DELETE', 'messages/1-1?freeDedupId=false', undefined, true],
     ['DELETE', 'messages/1-1?freeDedupId=true', undefined, false],
     ['POST', 'bulk', { action: 'delete', state: 'all', freeDedupId: false }, true],
     ['POST', 'bulk', { action: 'delete', state: 'all', freeDedupId: true }, false],

@@ -102,8 +102,8 @@ def test_an_invalid_filter_raises_at_the_call(client: rrmq.Client, arguments: An
 async def test_cancel_removes_a_job_and_tells_its_handler(
     topic: rrmq.Topic, async_topic: rrmq.AsyncTopic
 ) -> None:
-    await async_topic.cancel(topic.publish(1, dedup_id="kept").id)
-    topic.cancel(topic.publish(2, dedup_id="freed").id, free_dedup_id=True)
+    await async_topic.cancel(topic.publish(1, dedup_id="kept").id, free_dedup_id=False)
+    topic.cancel(topic.publish(2, dedup_id="freed").id)
     assert topic.publish(3, dedup_id="kept").duplicate
     id = topic.publish(4, dedup_id="freed").id
     started, stopped = threading.Event(), threading.Event()

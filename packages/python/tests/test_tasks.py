@@ -415,3 +415,22 @@ def test_a_periodic_task_replaces_only_its_own_schedule(
         with pytest.raises(ValueError, match="does not belong to this task"):
             rrmq.start_tasks([jobs.name])
         assert client.schedules.get(name) == before
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_unique_task_can_enqueue_itself(jobs: rrmq.Topic, is_async: bool) -> None:
+    duplicates: list[bool] = []
+
+    @jobs.task(name="sync", dedup_id="{account}")
+    def sync(account: int, page: int) -> None:
+        duplicates.append(page < 3 and sync.enqueue(account, page + 1).duplicate)
+
+    @jobs.task(name="sync-async", dedup_id="{account}")
+    async def sync_async(account: int, page: int) -> None:
+        duplicates.append(page < 3 and (await sync_async.aenqueue(account, page + 1)).duplicate)
+
+    task = sync_async if is_async else sync
+    assert [task.enqueue(7, 1).duplicate for _ in range(2)] == [False, True]
+    rrmq.start_tasks(concurrency=3)
+    until(lambda: len(duplicates) == 3)
+    assert not any(duplicates)

@@ -293,7 +293,11 @@ describe('a FIFO queue', () => {
     await queue.send('x', { ...group, ...id });
     const { ReceiptHandle } = await queue.one();
     await node.advance(30_000);
+    const again = await queue.one();
     expect(await queue.error('DeleteMessage', { ReceiptHandle })).toContain('has expired');
+    await node.advance(30_000);
+    await queue.call('DeleteMessage', { ReceiptHandle: again.ReceiptHandle });
+    expect(await queue.receive()).toEqual([]);
   });
 
   it('repeats a receive attempt and restarts its timeout, until a message is deleted', async () => {

@@ -12,7 +12,7 @@ import { type DestroyOptions, confirm } from './purge.ts';
 
 interface CancelOptions extends DestroyOptions {
   readonly key?: string;
-  readonly freeDedupId?: true;
+  readonly freeDedupId?: boolean;
 }
 
 export function addCancelCommand(program: RrmqCommand): void {
@@ -23,8 +23,13 @@ export function addCancelCommand(program: RrmqCommand): void {
     .addOption(
       new Option(
         '--free-dedup-id',
-        'Let the deduplication IDs of these jobs be published again immediately',
+        'Free the deduplication IDs of these jobs (default, except for IDs that the outbox generated)',
       ).conflicts('key'),
+    )
+    .addOption(
+      new Option('--no-free-dedup-id', 'Keep those IDs reserved until their window ends').conflicts(
+        'key',
+      ),
     )
     .option('--yes', 'Skip the confirmation prompt for --key')
     .option('--dry-run', 'Count the jobs and their children without canceling them')

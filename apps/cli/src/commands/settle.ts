@@ -210,7 +210,13 @@ function settleFailure(
 ): Failure {
   const codes = new Set(failed.map((settlement) => (settlement.ok ? '' : settlement.code)));
   const what = `Cannot ${verb} ${failed.length} of ${formatQuantity(total, 'job')} in topic "${topic}". [${[...codes].join(', ')}]`;
-  return new Failure(what, settleHint(codes, topicArgument(topic)));
+  const [deadLetter] = failed.flatMap((each) => (each.ok ? [] : (each.deadLetter ?? [])));
+  return new Failure(
+    what,
+    deadLetter === undefined
+      ? settleHint(codes, topicArgument(topic))
+      : `A job in --publish has the deduplication ID of the dead letter ${deadLetter}. Redrive or delete that job, then ack again.`,
+  );
 }
 
 function settleHint(codes: ReadonlySet<string>, topic: string): string {

@@ -21,8 +21,6 @@ interface MessageSelection {
 export interface BulkProps {
   readonly topic: string;
   readonly chosen: MessageSelection;
-  /** Whether to offer freeing deduplication IDs when deleting. Defaults to `true`. */
-  readonly hasDedupIds?: boolean;
   /** Called after all selected messages have been deleted. */
   readonly onGone?: (() => void) | undefined;
 }
@@ -174,7 +172,6 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       ...chosen,
       ...(to && to !== topic && { to }),
       ...(reason && { reason }),
-      ...(form.has('freeDedupId') && { freeDedupId: true }),
     };
     let progress = done ?? startAfter(preview.counted);
     setDone(progress);
@@ -216,12 +213,7 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
   );
 }
 
-function ActionFields({
-  action,
-  topic,
-  chosen,
-  hasDedupIds = true,
-}: BulkProps & { action: Action }) {
+function ActionFields({ action, topic }: BulkProps & { action: Action }) {
   if (republishes(action)) {
     return (
       <Field label="Destination topic">
@@ -229,14 +221,7 @@ function ActionFields({
       </Field>
     );
   }
-  if (action === 'reject') return <ReasonField />;
-  if (action !== 'delete' || !hasDedupIds || chosen.state === 'completed') return null;
-  return (
-    <label class="check">
-      <input type="checkbox" name="freeDedupId" /> Free deduplication IDs, so that they can be
-      published again immediately
-    </label>
-  );
+  return action === 'reject' ? <ReasonField /> : null;
 }
 
 export function ReasonField() {

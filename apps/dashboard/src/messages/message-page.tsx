@@ -135,7 +135,6 @@ function MessageActions({ message, topic: { name }, isGone }: Loaded) {
           topic={name}
           chosen={{ ids: [id], state }}
           states={[stateOf(message)]}
-          hasDedupIds={dedupId !== undefined}
           onGone={() => go(topicHref(name))}
         />
       )}

@@ -208,7 +208,6 @@ withBrowser('Jobs and flows in a browser', () => {
     await using tab = await open('topics/reminders?state=delayed');
     await seesRow(tab, /in 30 d \d{4}-\d\d-\d\d \d\d:\d\d$/);
     await tab.press('Delete');
-    await tab.page.getByLabel('Free deduplication IDs').check();
     await tab.confirm('Delete');
     await tab.sees('Deleted 1 job.');
     const { messages } = await post('topics/reminders/messages', message);

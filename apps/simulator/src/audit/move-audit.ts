@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import type { Delivery, QueueResult, QueueView } from '@rrmq/queue';
 import {
   type DecodedMessage,
@@ -127,11 +128,12 @@ export class MoveAudit {
       this.#fail(`the ${action} of ${body} took effect, but its delivery is not the latest`);
     if (action === 'ack') this.#expected.splice(this.#expected.indexOf(body), 1);
     if (held.state === 'leased' && (held.until ?? 0) > now.at) return;
-    if (
-      !(late ?? now.view.topic(topic)?.settings.lateAcks) ||
-      (action !== 'ack' && action !== 'extend')
-    )
-      this.#fail(`the ${action} of ${body} took effect after its lease had ended`);
+    const hasLateAcks = late ?? now.view.topic(topic)?.settings.lateAcks;
+    const mayBeLate =
+      action === 'ack'
+        ? (hasLateAcks ?? has(now.view, 'expiredAcks'))
+        : action === 'extend' && hasLateAcks;
+    if (!mayBeLate) this.#fail(`the ${action} of ${body} took effect after its lease had ended`);
     this.#coverage.add(action === 'ack' ? 'late-ack' : 'late-extension');
   }
 

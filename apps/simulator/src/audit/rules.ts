@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { has } from '@rrmq/contract/features';
 import type {
   Attributes,
   Message,
@@ -50,6 +51,8 @@ export interface Lease {
   /** Total time that the cluster had spent without a leader when the lease was granted or last extended. */
   gapMsBefore: number;
   prefetched: boolean;
+  /** Whether the message was changed after this delivery. */
+  isOutdated?: true;
   /** How the lease was settled. `cancelled` means that the message was removed while it was leased. */
   settledAs: Action | 'cancelled' | undefined;
 }
@@ -206,7 +209,7 @@ interface Settling {
 }
 
 /** Returns why a settlement's result is invalid, or `undefined` if it is valid. */
-export function settlementViolation(settling: Settling, now: LogPosition): string | undefined {
+export function settlementViolation(settling: Settling, now: Step): string | undefined {
   const { result, lease } = settling;
   if (lease === undefined) {
     if (!result.ok && result.code === 'invalid-token') return undefined;
@@ -219,7 +222,7 @@ export function settlementViolation(settling: Settling, now: LogPosition): strin
 function successViolation(
   { item, result }: Settling,
   lease: Lease,
-  { at, gapMs }: LogPosition,
+  { at, gapMs, view }: Step,
 ): string | undefined {
   const { tracked, settledAs } = lease;
   if (result.ok && result.already) {
@@ -230,8 +233,11 @@ function successViolation(
     return `succeeded after the delivery was already settled (${settledAs})`;
   if (tracked.lease !== lease) return 'succeeded after the message was redelivered';
   const end = endOf(lease, gapMs);
-  if (end <= at) return `succeeded ${at - end} ms after the lease expired`;
-  return undefined;
+  if (end > at) return undefined;
+  if (item.action !== 'ack' || !has(view, 'expiredAcks'))
+    return `succeeded ${at - end} ms after the lease expired`;
+  if (lease.isOutdated) return 'succeeded after the message was changed';
+  return tracked.end && `succeeded after the message had ended (${tracked.end})`;
 }
 
 function errorViolation(

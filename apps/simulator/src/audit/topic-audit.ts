@@ -158,6 +158,7 @@ export class TopicAudit {
     tracked.blocksKey = holdsKey(tracked, now);
     if (tracked.blocksKey) coverage.add('changed-while-blocking-its-key');
     tracked.isChanged = true;
+    if (tracked.lease !== undefined) tracked.lease.isOutdated = true;
     tracked.body = content?.body ?? tracked.body;
     tracked.priority = command.priority ?? tracked.priority;
     tracked.attributes = command.attributes ?? tracked.attributes;
@@ -197,7 +198,8 @@ export class TopicAudit {
   #requireDedupExpired(before: Tracked, now: Step): void {
     const leftMs = before.rememberedUntil - now.at;
     const exists = now.view.message(this.name, before.sequence) !== undefined;
-    if (leftMs <= 0 && !exists) return;
+    const mayBeFreed = has(now.view, 'freedDedupIds') && before.end !== 'acked';
+    if ((leftMs <= 0 || mayBeFreed) && !exists) return;
     const why = exists
       ? 'is still in the topic'
       : `has ${leftMs} ms left in its deduplication window`;
@@ -344,11 +346,7 @@ export class TopicAudit {
     return this.#track({ ...fields, dedupId: undefined, rememberedUntil: 0, notBefore: 0 });
   }
 
-  settled(
-    items: readonly DecodedSettlement[],
-    results: readonly Settled[],
-    now: LogPosition,
-  ): void {
+  settled(items: readonly DecodedSettlement[], results: readonly Settled[], now: Step): void {
     if (results.length > items.length) this.#fail(now, 'there are more results than settlements');
     for (const [index, item] of items.entries()) {
       const result = results[index];
@@ -356,7 +354,7 @@ export class TopicAudit {
     }
   }
 
-  #settle(item: DecodedSettlement, result: Settled, now: LogPosition): void {
+  #settle(item: DecodedSettlement, result: Settled, now: Step): void {
     const lease = this.#shared.leases.get(item.token.join());
     const own = lease?.topicNumber === this.number ? lease : undefined;
     const wrong = settlementViolation({ item, result, lease: own, mayBeGone: this.isPurged }, now);

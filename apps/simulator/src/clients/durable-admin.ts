@@ -10,6 +10,7 @@ const [PARENTS, CHILDREN] = DURABLE_TOPICS;
 const ADMIN_THINK_MS = 80;
 
 const EXPECTED_ERRORS = [
+  'duplicate-of-dead-letter',
   'topic-exists',
   'unknown-message',
   'unknown-flow',

@@ -10,7 +10,12 @@ const STEPS_MAX = 6;
 /** The producer is this many times slower than a worker, so that most flows finish. */
 const SLOWDOWN = 4;
 
-const EXPECTED_ERRORS = ['unknown-topic', 'paused', 'topic-full'] as const;
+const EXPECTED_ERRORS = [
+  'duplicate-of-dead-letter',
+  'unknown-topic',
+  'paused',
+  'topic-full',
+] as const;
 
 /** A client that publishes random flows, and messages that override the retry policy. */
 export class JobProducer {

@@ -17,6 +17,7 @@ const CHANGE_CHANCE = 0.45;
 const OLDEST_CANDIDATES = 6;
 
 const EXPECTED_ERRORS = [
+  'duplicate-of-dead-letter',
   'unknown-topic',
   'paused',
   'topic-full',

@@ -28,6 +28,7 @@ type RetryMode = (typeof RETRY_MODES)[number];
 
 /** Errors that a publish can legitimately get, for example because a topic is full, paused or deleted. */
 const EXPECTED_ERRORS = [
+  'duplicate-of-dead-letter',
   'topic-full',
   'paused',
   'message-too-large',

@@ -20,7 +20,7 @@ import type { Specification } from './search.ts';
  * Returns a nondeterministic sequential specification for one group of messages, based on
  * `docs/reference/semantics.md`. Messages are added in order of their sequence numbers. A message can be delivered when
  * it is ready or its lease may have expired. A message can be settled with its latest token while the lease may still
- * be valid.
+ * be valid, and can be acked with it until its next delivery.
  *
  * Clients do not know the exact log time, so the specification tracks the earliest possible time. This never rejects a
  * valid history, because a later step can always advance the time. Clients also cannot observe the following events, so
@@ -222,7 +222,11 @@ function settledStates(state: GroupState, settling: Settling, step: Step): State
     const isHeld =
       status.kind === 'leased' && deliveries === delivery && state.now < status.mustEndAt;
     if (isHeld) return [settled(state, settling, message, step)];
-    return result === undefined ? [state] : [];
+    // Clients cannot tell whether the cluster version accepts late acks, so only the audit checks that.
+    const isLateAck =
+      action === 'ack' && status.kind !== 'gone' && deliveries === delivery && before === undefined;
+    const acked = isLateAck ? [settled(state, settling, message, step)] : [];
+    return result === undefined ? [state, ...acked] : acked;
   }
   if (result.ok) return before === action ? [state] : [];
   switch (result.code) {

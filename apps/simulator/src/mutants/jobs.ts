@@ -278,13 +278,13 @@ const BUGS: readonly Mutant[] = [
   },
   {
     name: 'late-ack-publishes',
-    what: 'an ack publishes its follow-ups although the lease has expired',
+    what: 'an ack publishes its follow-ups although its job has been delivered again or is gone',
     patches: [
       {
         file: SETTLE,
-        find: 'settled.push(lateOutcomeOf(late(one), item.action));',
+        find: 'settled.push(lateOutcomeOf(how, item.action));',
         replace:
-          'if (item.publish && late(one) === undefined) yield* new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(late(one), item.action));',
+          'if (item.publish && how === undefined) yield* new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(how, item.action));',
       },
     ],
   },
@@ -294,9 +294,9 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: SETTLE,
-        find: 'settled.push(lateOutcomeOf(late(one), item.action));',
+        find: 'settled.push(lateOutcomeOf(how, item.action));',
         replace:
-          'if (item.publish && late(one) === SettledAs.ack) yield* new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(late(one), item.action));',
+          'if (item.publish && how === SettledAs.ack) yield* new FollowUps(state).publish(topic, one.sequence, item.publish);\n        settled.push(lateOutcomeOf(how, item.action));',
       },
     ],
   },
@@ -363,7 +363,7 @@ const BUGS: readonly Mutant[] = [
     what: 'a removal with `freeDedupId` keeps the dedup ID',
     patches: [
       {
-        file: 'queue/src/commands/remove.ts',
+        file: 'queue/src/lifecycle/freed-dedup-ids.ts',
         find: 'state.dedup.free(home.slot, identity);',
         replace: '',
       },

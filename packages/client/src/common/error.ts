@@ -5,7 +5,7 @@ import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
  * `@rrmq/contract`).
  *
  * Settling a delivery adds these codes:
- * - `lease-lost`: the lease expired before the message was settled.
+ * - `lease-lost`: the lease has expired. An ack still counts until the message is delivered again, changed, removed or dead.
  * - `cancelled`: the message was canceled while it was leased.
  * - `settled-otherwise`: the delivery was already settled in a different way.
  * - `invalid-token`: the lease token is not valid for the topic.

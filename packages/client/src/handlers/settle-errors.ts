@@ -18,6 +18,7 @@ const REFUSAL_TEXTS: Texts = new Map<RrmqErrorCode, string>([
   ['disk-full', 'the cluster is out of disk space'],
   ['message-too-large', 'one of them is too large for its topic'],
   ['too-many-copies', 'they would create too many copies for subscribers'],
+  ['duplicate-of-dead-letter', 'a dead letter has the deduplication ID of one of them'],
 ]);
 
 /** Maximum number of topics that an error names. */
@@ -46,9 +47,15 @@ export function isBodyRefusal(error: unknown): boolean {
 }
 
 /** Converts a settlement's failure code to an `RrmqError`. */
-export function settleError(code: string, item?: SettlementOf<unknown>): RrmqError {
+export function settleError(
+  code: string,
+  item?: SettlementOf<unknown>,
+  deadLetter?: string,
+): RrmqError {
   const refusal = REFUSAL_TEXTS.get(code);
-  const text = refusal === undefined ? LEASE_TEXTS.get(code) : describeRefusal(refusal, item);
+  const advice = deadLetter === undefined ? '' : ` Redrive or delete job ${deadLetter}.`;
+  const text =
+    refusal === undefined ? LEASE_TEXTS.get(code) : describeRefusal(refusal, item) + advice;
   return new RrmqError(text ?? `The node rejected the settlement with code "${code}".`, {
     code: text === undefined ? 'unexpected-reply' : (code as RrmqErrorCode),
     outcome: 'none',
@@ -67,5 +74,8 @@ function describeRefusal(refusal: string, item: SettlementOf<unknown> | undefine
  * Converts a failure code to an error when this consumer settles a delivery for the first time. In that case,
  * `settled-otherwise` means that the leader requeued the message, so the code is changed to `lease-lost`.
  */
-export const lostError = (code: string, item?: SettlementOf<unknown>): RrmqError =>
-  settleError(code === 'settled-otherwise' ? 'lease-lost' : code, item);
+export const lostError = (
+  code: string,
+  item?: SettlementOf<unknown>,
+  deadLetter?: string,
+): RrmqError => settleError(code === 'settled-otherwise' ? 'lease-lost' : code, item, deadLetter);

@@ -25,6 +25,7 @@ export const SLACK_MS = 250;
 
 /** Error codes for which one publish call may be the reason that its whole batch was rejected. */
 const SINGLE_PUBLISH_ERRORS: ReadonlySet<string> = new Set<RrmqErrorCode>([
+  'duplicate-of-dead-letter',
   'invalid-body',
   'malformed-json',
   'member-outdated',

@@ -66,7 +66,7 @@ const bulkFields = {
   ],
   freeDedupId: [
     z.boolean('must be true or false').exactOptional(),
-    'For the `delete` action, whether the `dedupId` of each message can be published again immediately.',
+    'For the `delete` action, whether the `dedupId` of each message can be published again immediately. By default it can, unless the message has completed or the outbox generated the ID.',
   ],
   cursor: [
     anyString

@@ -232,6 +232,7 @@ export const flowEndpoints = {
       'paused',
       'member-outdated',
       'message-too-large',
+      'duplicate-of-dead-letter',
       'topic-full',
       'restoring',
       'disk-full',

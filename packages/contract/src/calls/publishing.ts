@@ -185,6 +185,8 @@ export const publishingEndpoints = {
     summary: 'Publishes one message or a batch of messages. A batch is published atomically.',
     notes: `Send a single message object, or \`{"messages":[…]}\` for a batch. Returns 201 if any message was added, or 200 if all of them were duplicates. To retry safely, use one of the following: a \`dedupId\` on each message, an \`Idempotency-Key\` header, or the \`Producer-*\` headers.
 
+**Dead letters.** If a dead letter still has a \`dedupId\` after the deduplication window, the request fails with \`duplicate-of-dead-letter\`. The error's \`deadLetter\` field names that job.
+
 **Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`. The \`key\` then defaults to the \`dedupId\`, so that the latest body runs last. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too. A topic with subscribers rejects \`replace\`, because their copies cannot be replaced. It also rejects \`dedupUntil\` if \`onCopied\` removes the job, or if an earlier job holds the ID because the topic has never had a consumer. In these cases, a follow-up message of an ack is added as a new job instead.
 
 **Raw body.** A request body of any type other than JSON or NDJSON is published as one message.
@@ -216,6 +218,7 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
       'dedupId',
       'dedupUntil',
       'onDuplicate',
+      'predecessor',
       'maxFailures',
       'maxCrashes',
       'backoffInitialMs',
@@ -239,6 +242,7 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
       'producer-fenced',
       'message-too-large',
       'too-many-copies',
+      'duplicate-of-dead-letter',
       'partly-published',
       'producer-step-reused',
       'topic-full',

@@ -229,6 +229,8 @@ const settlement = z.union([
     ok: z.literal(false),
     /** `invalid-token`, `lease-lost`, `cancelled`, `settled-otherwise`, or the reason why `publish` was refused. */
     code: anyString,
+    /** For `duplicate-of-dead-letter`, the ID of the job that has the `dedupId`. */
+    deadLetter: anyString.exactOptional(),
   }),
 ]);
 
@@ -270,7 +272,7 @@ export const settlingEndpoints = {
     summary:
       'Settles deliveries in one request, using any combination of `progress`, `ack`, `nack`, `release`, `reject` and `extend`.',
     notes:
-      'Each settlement succeeds or fails independently, and the status is 200 even if some fail. Check `ok` in each result. Repeating an ack, nack, release or reject succeeds with `already: true`.\n\nA failed result has a `code`. `lease-lost` means that the lease expired, so another consumer may have the message. `cancelled` means that the message was deleted or rejected by another request. `settled-otherwise` means that the delivery was already settled in a different way. `invalid-token` means that the token is not valid for this topic.\n\nIf an ack cannot publish all of its messages, it fails with `unknown-target`, `paused`, `topic-full`, `message-too-large` or `too-many-copies`. In that case, nothing is published and the lease is still held. A repeated ack and a lost lease publish nothing.',
+      'Each settlement succeeds or fails independently, and the status is 200 even if some fail. Check `ok` in each result. Repeating an ack, nack, release or reject succeeds with `already: true`.\n\nA failed result has a `code`. `lease-lost` means that the lease expired, so another consumer may have the message. An ack still succeeds after the expiry, until the message is delivered again, changed, removed or dead. `cancelled` means that the message was deleted or rejected by another request. `settled-otherwise` means that the delivery was already settled in a different way. `invalid-token` means that the token is not valid for this topic.\n\nIf an ack cannot publish all of its messages, it fails with `unknown-target`, `paused`, `topic-full`, `message-too-large`, `too-many-copies` or `duplicate-of-dead-letter`. The last one names the dead letter in `deadLetter`. A failed ack publishes nothing and does not end the lease. A repeated ack publishes nothing either.',
     parameters: ['worker', 'idempotencyKey', 'prefer', 'timeoutMs'],
     body: settleBodySchema,
     errors: ackErrors,

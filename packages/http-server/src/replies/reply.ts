@@ -51,7 +51,7 @@ type ErrorCause =
   /** The rest of the request body will not be read. */
   | 'upload';
 
-type ErrorFields = Pick<Problem, 'field' | 'topic' | 'subscriber' | 'blocked'>;
+type ErrorFields = Pick<Problem, 'field' | 'topic' | 'deadLetter' | 'subscriber' | 'blocked'>;
 
 /**
  * An error response in the problem details format (RFC 9457). `root-api.ts` converts this response to the root API's

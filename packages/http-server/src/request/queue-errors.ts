@@ -112,6 +112,8 @@ const details = {
     `Subscribing ${topicOf(s)} to ${sourceOf(s)} would give a topic more than ${SUBSCRIPTIONS_MAX} subscribers or sources, counting indirect subscriptions. Remove a subscription first.`,
   'too-many-copies': (s) =>
     `This publish would send more than ${COPIES_MAX} copies to the subscribers of topic ${topicOf(s)} or give their patterns too much data to match, so nothing was published. Each KiB of attributes counts as an extra copy. Send fewer jobs per request, or smaller ones.`,
+  'duplicate-of-dead-letter': (s) =>
+    `Nothing was published, because job ${messageOf(s)} has the same deduplication ID and is a dead letter. Running both jobs could repeat their work. Redrive that job, or delete it and publish again.`,
   'unknown-flow': ({ id = '' }) =>
     `Flow ${quote(id)} does not exist. Check the ID, which looks like "flow-12". A finished flow is deleted after its retentionMs.`,
   'lease-lost': (s) =>
@@ -195,7 +197,14 @@ const subscriberProblems: Partial<Record<QueueRefusal, readonly [string, string]
  * Returns the error response for a rejected command. If a subscriber rejected a published message, the error names that
  * subscriber.
  */
-export function commandError({ code, subscriber }: Refused, subject: ErrorSubject): ErrorReply {
+export function commandError(
+  { code, subscriber, deadLetter }: Refused,
+  subject: ErrorSubject,
+): ErrorReply {
+  if (deadLetter !== undefined) {
+    const id = messageId(deadLetter.topicNumber, deadLetter.sequence);
+    return queueError(code, { id }).withFields({ deadLetter: id });
+  }
   const error = queueError(code, subject);
   const problem = subscriberProblems[code];
   if (subscriber === undefined || problem === undefined) return error;

@@ -9,7 +9,7 @@ import {
   logTime,
   nodeId,
 } from '@rrmq/raft';
-import { jobTrials } from './job-trials.ts';
+import { jobTrials, withDeadDuplicate } from './job-trials.ts';
 import { moveTrials } from './move-trials.ts';
 import { type NodeUnderTest, until } from './node-under-test.ts';
 import { beginRestore, overtake } from './overtaking.ts';
@@ -392,6 +392,15 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'producer-fenced': {
       prepare: publishes({ body: 1 }, producer(2, 1)),
       headers: producer(1, 1),
+    },
+    'duplicate-of-dead-letter': {
+      prepare: withDeadDuplicate({
+        kind: 'publish',
+        topic: 'orders',
+        producer: undefined,
+        messages: [{ contentType: '', body: '', dedupId: 'dead' }],
+      }),
+      body: { body: 1, dedupId: 'dead' },
     },
     'too-many-copies': {
       prepare: subscribersOf('orders'),

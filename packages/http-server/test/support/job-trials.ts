@@ -4,6 +4,7 @@ import {
   RECORDED_STEPS_MAX,
   type V1EndpointName,
 } from '@rrmq/contract';
+import type { Command } from '@rrmq/queue';
 import { CALL, JOB, JobCalls, RUN, SIGNAL } from './job-calls.ts';
 import type { NodeUnderTest } from './node-under-test.ts';
 import { LARGEST_RESULT, fillResults } from './step-calls.ts';
@@ -98,6 +99,23 @@ export const jobSamples = {
   getOutputChecksums: { params: job, prepare: withSteps },
 } satisfies Partial<Record<V1EndpointName, Trial>>;
 
+/** Publishes a job to `orders`, makes it a dead letter, and lets its deduplication window end. */
+export const withDeadDuplicate =
+  (publish: Command) =>
+  async ({ group }: NodeUnderTest): Promise<void> => {
+    await group.run(publish);
+    const sequences = Array.from({ length: 20 }, (_, at) => at + 1);
+    await group.run({
+      kind: 'remove',
+      topic: 'orders',
+      topicNumber: 1,
+      sequences,
+      state: 'all',
+      rejectedFor: '',
+    });
+    group.nowMs += 600_000;
+  };
+
 type Trials = Readonly<Partial<Record<ProblemCode, Trial>>>;
 
 const outdated = (body: object): Trials => ({
@@ -178,6 +196,23 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   publishFlow: {
     ...refusals(),
+    'duplicate-of-dead-letter': {
+      prepare: withDeadDuplicate({
+        kind: 'publish-flow',
+        steps: [
+          {
+            name: 'a',
+            topic: 'orders',
+            after: [],
+            runAnyway: false,
+            message: { contentType: '', body: '' },
+          },
+        ],
+        retentionMs: 0,
+        identity: { dedupId: 'dead' },
+      }),
+      body: { messages: [{ name: 'a', topic: 'orders', body: 1 }], dedupId: 'dead' },
+    },
     'unknown-topic': { body: { messages: [{ name: 'a', topic: 'unknown', body: 1 }] } },
   },
   getFlow: unknownFlow,

@@ -113,8 +113,11 @@ class AsyncTopic(BaseTopic[Body, Result]):
         """Returns the number of jobs that `peek` would yield. With a filter, it scans the topic."""
         return await await_on(self._jobs.count(to_query(state, filters)))
 
-    async def cancel(self, id: str, *, free_dedup_id: bool = False) -> None:
-        """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message"."""
+    async def cancel(self, id: str, *, free_dedup_id: bool | None = None) -> None:
+        """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message".
+
+        Its `dedup_id` can then be published again, unless `free_dedup_id` is false.
+        """
         id = check_id(id, "cancel(receipt.id)")
         await await_on(self._jobs.cancel(id, free_dedup_id))
 

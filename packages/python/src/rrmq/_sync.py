@@ -117,8 +117,11 @@ class Topic(BaseTopic[Body, Result]):
         """Returns the number of jobs that `peek` would yield. With a filter, it scans the topic."""
         return run_blocking(self._jobs.count(to_query(state, filters)))
 
-    def cancel(self, id: str, *, free_dedup_id: bool = False) -> None:
-        """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message"."""
+    def cancel(self, id: str, *, free_dedup_id: bool | None = None) -> None:
+        """Deletes a job that has not completed, or raises `RrmqError` with the code "unknown-message".
+
+        Its `dedup_id` can then be published again, unless `free_dedup_id` is false.
+        """
         id = self._to_reference(id, "cancel(receipt.id)")
         run_blocking(self._jobs.cancel(id, free_dedup_id))
 

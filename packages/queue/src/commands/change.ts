@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import {
   FIELD,
   TEXT,
@@ -78,6 +79,10 @@ function change(state: QueueState, topic: Topic, command: ChangeMessage): QueueR
   const row = detach(state, topic, metaOf(before));
   rewriteMessage(state, topic, before.body.length, after);
   recordUse(state, 'messageChanges');
+  // A late ack would complete the job without a run that has seen the change.
+  const { deliveries } = row.history;
+  if (deliveries > 0 && has(state, 'expiredAcks'))
+    state.attempts.update(topic, sequence, { revokedThrough: deliveries });
   const isRetimed = command.delayMs !== undefined || command.deliverAt !== undefined;
   const retimed = row.delay?.waits ? waitOf(command) : delayOf(state, command);
   const delay = isRetimed ? retimed : row.delay;

@@ -10,7 +10,7 @@ import type { IncomingMessage } from '../message/incoming-message.ts';
 import { STEP_NAME, messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
-import { type QueueResult, refused } from '../results/result.ts';
+import { type QueueResult, heldByDeadLetter, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { hasBytes } from '../state/entry-budget.ts';
 import {
@@ -20,6 +20,7 @@ import {
   Positions,
   type StepRow,
   failuresOf,
+  flowStateOf,
   hasMessage,
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
@@ -127,18 +128,29 @@ function dependentsOf(steps: readonly DecodedStep[]): number[][] {
   return dependents;
 }
 
-/** Returns the flow that reserves a dedup ID. As for a message, that lasts for `dedupMs` and until the flow is done. */
-function findDuplicate(
-  { flows, jobIndex, at }: QueueState,
-  topic: string,
-  dedupId: string,
-): number | undefined {
+/**
+ * Returns the result for a flow whose dedup ID is reserved. As for a message, that lasts for `dedupMs` and until the
+ * flow is done, unless the flow will never complete.
+ */
+function findDuplicate(state: QueueState, topic: string, dedupId: string): QueueResult | undefined {
+  const { flows, jobIndex, at } = state;
   const [flow = Infinity] = jobIndex.find(flows.record.slot, Term.flowDedupId(topic, dedupId));
   const row = flows.find(flow);
-  if (row === undefined || (row.open === 0 && (row.reservedUntil ?? 0) <= at)) return undefined;
-  return flows.identityOf(flow, row)?.dedupId === dedupId && flows.topicsOf(flow)[0] === topic
-    ? flow
-    : undefined;
+  const isInWindow = (row?.reservedUntil ?? 0) > at;
+  if (row === undefined || (row.open === 0 && !isInWindow)) return undefined;
+  if (flows.identityOf(flow, row)?.dedupId !== dedupId || flows.topicsOf(flow)[0] !== topic)
+    return undefined;
+  const repeated = { ok: true, kind: 'flow-repeated', flow } as const;
+  const outcome = flowStateOf(row);
+  if (!has(state, 'freedDedupIds') || outcome === 'running' || outcome === 'completed')
+    return repeated;
+  if (state.topics.get(topic)?.settings.dedupStrict) return repeated;
+  if (outcome === 'cancelled' || row.open === 0) return undefined;
+  for (let position = 0; position < row.size && !isInWindow; position += 1) {
+    const step = flows.step({ flow, position });
+    if (step !== undefined && isOpenStep(step)) return heldByDeadLetter(step.original ?? step);
+  }
+  return repeated;
 }
 
 function publishFlow(
@@ -148,7 +160,7 @@ function publishFlow(
   const { name: flowName = steps.at(-1)?.name ?? '', dedupId } = identity ?? {};
   const duplicate =
     dedupId === undefined ? undefined : findDuplicate(state, steps[0]?.topic ?? '', dedupId);
-  if (duplicate !== undefined) return { ok: true, kind: 'flow-repeated', flow: duplicate };
+  if (duplicate !== undefined) return duplicate;
   const refusal = admitSteps(state, steps);
   if (refusal !== undefined) return refusal;
   const placed = steps.flatMap((step) => {

@@ -15,11 +15,11 @@ import type { Sliced } from '../lifecycle/slices.ts';
 import { addMessage, addRun } from '../lifecycle/transitions.ts';
 import { MESSAGES_PER_COMMAND_MAX, PRODUCER_ID_BYTES_MAX } from '../limits.ts';
 import { type IncomingMessage, decodedOf, plainMessage } from '../message/incoming-message.ts';
-import { messagesFeature } from '../message/job-fields.ts';
+import { type JobId, messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type NewRun, endsOfRun, readRun, writeRun } from '../message/new-run.ts';
-import { type QueueResult, type Refused, refused } from '../results/result.ts';
+import { type QueueResult, type Refused, heldByDeadLetter, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -36,12 +36,15 @@ export interface Publish {
   readonly producer: ProducerStep | undefined;
   /** 1 to `MESSAGES_PER_COMMAND_MAX` messages, which are published atomically in this order. */
   readonly messages: readonly NewMessage[];
+  /** The unique job whose handler publishes the messages. Neither it nor an older job makes them duplicates. */
+  readonly predecessor?: JobId | undefined;
 }
 
 export interface DecodedPublish {
   readonly kind: 'publish';
   readonly topic: string;
   readonly producer: ProducerStep | undefined;
+  readonly predecessor?: JobId | undefined;
   /** Number of messages. */
   readonly count: number;
   readonly messages: readonly DecodedMessage[];
@@ -62,6 +65,7 @@ export const PUBLISH: CommandDefinition<Publish, DecodedPublish> = {
 };
 
 function publishFeature(command: Publish | DecodedPublish): Feature {
+  if (command.predecessor !== undefined) return 'successorJobs';
   if ('run' in command && command.run !== undefined) return 'base';
   const messages = command instanceof ReadPublish ? command.incoming : command.messages;
   return messagesFeature(messages);
@@ -87,7 +91,8 @@ function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sli
   const isPlain = ttlMs === undefined && delayMs === undefined && !forwards;
   const run = isPlain ? command.run : undefined;
   const found =
-    run === undefined ? yield* deduplicate(state, topic, command.incoming) : NO_MESSAGES;
+    run === undefined ? yield* deduplicate(state, topic, command.incoming, command) : NO_MESSAGES;
+  if (found.deadLetter !== undefined) return heldByDeadLetter(found.deadLetter);
   const { added, repeated } = found;
   const hasDuplicates = repeated.length > 0;
   const code = hasDuplicates ? yield* checkReplacements(state, topic, found) : undefined;
@@ -100,7 +105,7 @@ function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sli
       : yield* addToTopic(state, topic, added, run);
     if (refusal !== undefined) return refusal;
   }
-  if (hasDuplicates) yield* applyDuplicates(state, topic, found);
+  if (hasDuplicates || found.purged.length > 0) yield* applyDuplicates(state, topic, found);
   if (producer !== undefined) {
     state.producers.remember(topic.slot, producer, { first: firstSequence, count });
   }
@@ -147,22 +152,27 @@ function noteIfEmpty(topic: Topic): void {
 }
 
 /** These numbers are stored on disk, so never reuse one. */
-const PublishFlag = { producer: 1, run: 2 } as const;
+const PublishFlag = { producer: 1, run: 2, predecessor: 4 } as const;
 
-const ALL_FLAGS = PublishFlag.producer | PublishFlag.run;
+const ALL_FLAGS = PublishFlag.producer | PublishFlag.run | PublishFlag.predecessor;
 
 /**
  * Encodes a publish. See `message-encoding.ts` and `new-run.ts` for the format of messages and batches.
  *
- *     | field topic | [flag 1: field producer ID | u64 epoch | u64 sequence] | u32 count | messages, or flag 2: batch |
+ *     | field topic | [flag 1: field producer ID | u64 epoch | u64 sequence]
+ *     | [flag 4: u64 topic number | u64 sequence of the predecessor] | u32 count | messages, or flag 2: batch |
  */
-function encodePublish({ topic, producer, messages }: Publish): Buffer {
+function encodePublish({ topic, producer, messages, predecessor }: Publish): Buffer {
   const ends = endsOfRun(messages);
   const isRun = ends !== undefined;
-  const flags = (producer === undefined ? 0 : PublishFlag.producer) | (isRun ? PublishFlag.run : 0);
+  const flags =
+    (producer === undefined ? 0 : PublishFlag.producer) |
+    (isRun ? PublishFlag.run : 0) |
+    (predecessor === undefined ? 0 : PublishFlag.predecessor);
   return encodeAs(PUBLISH.number, flags, (to) => {
     to.field(topic);
     if (producer !== undefined) to.field(producer.id).u64(producer.epoch).u64(producer.sequence);
+    if (predecessor !== undefined) to.u64(predecessor.topicNumber).u64(predecessor.sequence);
     to.u32(messages.length);
     if (isRun) writeRun(to, messages, ends);
     else for (const message of messages) writeNewMessage(to, message);
@@ -173,15 +183,19 @@ function readPublish(reader: ByteReader, flags: number): DecodedPublish {
   const topic = TOPIC_NAME.read(reader);
   if ((flags & ~ALL_FLAGS) !== 0) reader.fail();
   const producer = (flags & PublishFlag.producer) === 0 ? undefined : readStep(reader);
+  const predecessor =
+    (flags & PublishFlag.predecessor) === 0
+      ? undefined
+      : { topicNumber: reader.u64(), sequence: reader.u64() };
   const count = reader.u32Within(1, MESSAGES_PER_COMMAND_MAX);
   if ((flags & PublishFlag.run) !== 0) {
-    return new ReadPublish(topic, producer, readRun(reader, count));
+    return new ReadPublish(topic, producer, readRun(reader, count), predecessor);
   }
   const messages: IncomingMessage[] = [];
   while (messages.length < count && !reader.failed) {
     messages.push(readNewMessage(reader, producer !== undefined));
   }
-  return new ReadPublish(topic, producer, messages);
+  return new ReadPublish(topic, producer, messages, predecessor);
 }
 
 function readStep(reader: ByteReader): ProducerStep {
@@ -194,6 +208,7 @@ class ReadPublish implements DecodedPublish {
   readonly kind = 'publish';
   readonly topic: string;
   readonly producer: ProducerStep | undefined;
+  readonly predecessor: JobId | undefined;
   readonly count: number;
   readonly run: NewRun | undefined;
   #incoming: readonly IncomingMessage[] | undefined;
@@ -203,10 +218,12 @@ class ReadPublish implements DecodedPublish {
     topic: string,
     producer: ProducerStep | undefined,
     content: NewRun | IncomingMessage[],
+    predecessor: JobId | undefined,
   ) {
     const isList = Array.isArray(content);
     this.topic = topic;
     this.producer = producer;
+    this.predecessor = predecessor;
     this.count = isList ? content.length : content.bodies.count;
     this.run = isList ? undefined : content;
     this.#incoming = isList ? content : undefined;

@@ -1,17 +1,23 @@
 // Finds the duplicates among new messages. See `docs/internals/queue-rules.md#deduplication` for the rules.
 import { has } from '@rrmq/contract/features';
 import type { IncomingMessage } from '../message/incoming-message.ts';
+import type { JobId } from '../message/job-fields.ts';
+import { headFieldsIn } from '../message/message-encoding.ts';
 import type { CapacityRefusal, Repeated } from '../results/result.ts';
 import {
   type Holder,
+  findDeadJob,
   findLiveJob,
   findRerunWith,
   findUnique,
 } from '../state/jobs/dedup-holders.ts';
+import { identityOf } from '../state/jobs/job-index.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { addTally } from '../state/topics/topic-record.ts';
 import type { Topic } from '../state/topics/topic.ts';
+import { awaitsPurge, discardPurged, findOpen } from './cancellation.ts';
 import { loadOf } from './capacity.ts';
+import { allowLeftoverTimers, keepsWindow } from './freed-dedup-ids.ts';
 import type { Sliced } from './slices.ts';
 import {
   absorbs,
@@ -28,26 +34,52 @@ export interface Deduplicated {
   readonly repeated: readonly Repeated[];
   /** The jobs that must run after this publish, by current sequence, each with the message that replaces it, if any. */
   readonly requested: ReadonlyMap<number, IncomingMessage | undefined>;
+  /** The current sequences of the jobs whose dedup IDs the new messages take, ahead of the purge that covers those jobs. */
+  readonly purged: readonly number[];
+  /** Whether a follow-up message takes the reserved dedup ID of its own job. */
+  readonly hasSuccessor: boolean;
+  /** The first dead letter that makes a message a duplicate after its window. The messages must then be refused. */
+  readonly deadLetter: JobId | undefined;
 }
 
-export const NO_MESSAGES: Deduplicated = { added: [], repeated: [], requested: new Map() };
+export const NO_MESSAGES: Deduplicated = {
+  added: [],
+  repeated: [],
+  requested: new Map(),
+  purged: [],
+  hasSuccessor: false,
+  deadLetter: undefined,
+};
+
+/** Where new messages come from. */
+interface Origin {
+  /** The job whose follow-ups the messages are. */
+  readonly ack?: { readonly topic: Topic; readonly sequence: number };
+  /** The unique job whose handler publishes the messages as its successors. */
+  readonly predecessor?: JobId | undefined;
+}
 
 /**
  * Filters out duplicates, without changing the state. A message is a duplicate if its dedup ID is taken in the topic or
- * is used by an earlier message in the command. `ack` names the job whose follow-ups the messages are.
+ * is used by an earlier message in the command. Child jobs have no `origin`, and never take the ID of another job.
  */
 export function* deduplicate(
   state: QueueState,
   topic: Topic,
   messages: readonly IncomingMessage[],
-  ack?: { readonly topic: Topic; readonly sequence: number },
+  origin?: Origin,
 ): Sliced<Deduplicated> {
   if (messages.every(({ dedupId }) => dedupId === undefined))
     return { ...NO_MESSAGES, added: messages };
   const added: IncomingMessage[] = [];
   const repeated: Repeated[] = [];
   const requested = new Map<number, IncomingMessage | undefined>();
+  const purged: number[] = [];
+  let hasSuccessor = false;
+  let deadLetter: JobId | undefined;
+  const ack = origin?.ack;
   const context: Context = {
+    origin,
     earlier: new Map(),
     acked: ack?.topic === topic ? ack.sequence : undefined,
     // Refusing a follow-up would repeat the work of its job, so a stranded holder lets the message through instead.
@@ -60,6 +92,8 @@ export function* deduplicate(
     const verdict = classify(state, topic, message, context);
     switch (verdict.kind) {
       case 'new':
+        if (verdict.purged !== undefined) purged.push(verdict.purged);
+        hasSuccessor ||= verdict.isSuccessor === true;
         if (dedupId !== undefined) context.earlier.set(dedupId, added.length);
         added.push(replaces ? { ...message, job: mergeJobFields(job, job) } : message);
         break;
@@ -71,6 +105,7 @@ export function* deduplicate(
       }
       case 'repeats-job': {
         const { holder } = verdict;
+        if (verdict.isDead) deadLetter ??= { topicNumber: topic.number, sequence: holder.original };
         repeated.push(toRepeated(position, holder.original, replaces));
         if (holder.run === undefined || !needsUnstarted(holder, message)) break;
         const { sequence } = holder.run;
@@ -78,13 +113,14 @@ export function* deduplicate(
       }
     }
   }
-  return { added, repeated, requested };
+  return { added, repeated, requested, purged, hasSuccessor, deadLetter };
 }
 
 const toRepeated = (position: number, sequence: number, replaced: boolean): Repeated =>
   replaced ? { position, sequence, replaced } : { position, sequence };
 
 interface Context {
+  readonly origin: Origin | undefined;
   /** The index in `added` of the latest message with each dedup ID. */
   readonly earlier: Map<string, number>;
   /** The sequence of the job that is being acked, if it is in the same topic. */
@@ -96,11 +132,12 @@ interface Context {
 type Original = Holder | { readonly original: number; readonly run?: undefined };
 
 type Verdict =
-  | { readonly kind: 'new' }
+  /** See `Deduplicated` for the fields. */
+  | { readonly kind: 'new'; readonly purged?: number; readonly isSuccessor?: true }
   /** An earlier message of the same command has the dedup ID. */
   | { readonly kind: 'repeats-message'; readonly index: number }
   /** A job of the topic has the dedup ID. */
-  | { readonly kind: 'repeats-job'; readonly holder: Original };
+  | { readonly kind: 'repeats-job'; readonly holder: Original; readonly isDead?: true };
 
 const NEW: Verdict = { kind: 'new' };
 
@@ -109,42 +146,88 @@ function classify(
   state: QueueState,
   topic: Topic,
   message: IncomingMessage,
-  { earlier, acked, skipsStranded }: Context,
+  context: Context,
 ): Verdict {
+  const { origin, earlier, skipsStranded } = context;
   const { dedupId, job } = message;
   if (dedupId === undefined) return NEW;
   // A replacement would not reach the copies of the job, so subscribers get a new job instead.
   if (job?.onDuplicate === 'replace' && topic.subscribers.length > 0) return NEW;
   const index = earlier.get(dedupId);
   if (index !== undefined) return { kind: 'repeats-message', index };
-  const holder = findOriginal(state, topic, { dedupId, message, acked });
+  const holder = findOriginal(state, topic, { dedupId, message }, context);
   if (holder === undefined) return NEW;
+  if (holder.run === undefined && origin !== undefined)
+    return classifyReserved(state, topic, { dedupId, original: holder.original }, origin);
   const mayPass = skipsStranded && job?.dedupUntil !== undefined;
   if (mayPass && holder.run !== undefined && isStranded(state, topic, holder)) return NEW;
   return { kind: 'repeats-job', holder };
 }
 
+/** Decides about a plain message whose dedup ID is reserved for the job with the sequence `original`. */
+function classifyReserved(
+  state: QueueState,
+  topic: Topic,
+  { dedupId, original }: { readonly dedupId: string; readonly original: number },
+  origin: Origin,
+): Verdict {
+  const duplicate = { kind: 'repeats-job', holder: { original } } as const;
+  if (topic.settings.dedupStrict) return duplicate;
+  // A job that stores an ID must keep its reservation, so only an ack can pass it on.
+  if (origin.ack !== undefined && original === findPredecessor(state, topic, dedupId, origin))
+    return { kind: 'new', isSuccessor: true };
+  if (!has(state, 'freedDedupIds')) return duplicate;
+  const mayBePurged = topic.purge !== undefined && !keepsWindow(topic, dedupId);
+  const isInWindow = state.dedup.isInWindow(topic.slot, dedupId, state.at);
+  if (isInWindow && !mayBePurged) return duplicate;
+  const dead = findDeadJob(state, topic, original);
+  const holder = mayBePurged ? (dead ?? findLiveJob(state, topic, original)?.run) : undefined;
+  if (holder !== undefined && awaitsPurge(topic, holder, dead !== undefined))
+    return { kind: 'new', purged: holder.sequence };
+  return dead === undefined || isInWindow ? duplicate : { ...duplicate, isDead: true };
+}
+
+/** Returns the original sequence of the job that publishes a message with its own dedup ID, or else 0. */
+function findPredecessor(
+  state: QueueState,
+  topic: Topic,
+  dedupId: string,
+  { ack, predecessor }: Origin,
+): number {
+  if (ack === undefined)
+    return predecessor?.topicNumber === topic.number ? predecessor.sequence : 0;
+  if (!has(state, 'successorJobs')) return 0;
+  const fields = headFieldsIn(ack.topic.live.get(ack.sequence).head(), ack.sequence);
+  const own = identityOf(ack.topic.number, fields);
+  return own.topicNumber === topic.number && own.dedupId === dedupId ? own.sequence : 0;
+}
+
 interface Candidate {
   readonly dedupId: string;
   readonly message: IncomingMessage;
-  readonly acked: number | undefined;
 }
 
 /** Returns the job that a message is a duplicate of. */
 function findOriginal(
   state: QueueState,
   topic: Topic,
-  { dedupId, message, acked }: Candidate,
+  { dedupId, message }: Candidate,
+  { acked, origin = {} }: Context,
 ): Original | undefined {
   const reserved = knownSequenceOf(state, topic, dedupId);
-  const unique = findUnique(state, topic, dedupId, acked);
+  // The jobs before the predecessor do not count either, because one of them may have published it and still be running.
+  const unlessSucceeded = (holder: Holder | undefined): Holder | undefined =>
+    holder && holder.original > findPredecessor(state, topic, dedupId, origin) ? holder : undefined;
+  const unique = unlessSucceeded(findUnique(state, topic, dedupId, acked));
   const isUniqueNewer = unique !== undefined && unique.original > (reserved ?? 0);
   if (message.job?.dedupUntil === undefined) {
     if (isUniqueNewer && absorbs(state, topic, unique, message)) return unique;
     return reserved === undefined ? undefined : { original: reserved };
   }
   const plain =
-    reserved === undefined || isUniqueNewer ? undefined : findLiveJob(state, topic, reserved);
+    reserved === undefined || isUniqueNewer
+      ? undefined
+      : unlessSucceeded(findLiveJob(state, topic, reserved));
   const holder = plain === undefined || plain.run.sequence === acked ? unique : plain;
   return holder !== undefined && absorbs(state, topic, holder, message) ? holder : undefined;
 }
@@ -179,12 +262,18 @@ export function* checkReplacements(
     : undefined;
 }
 
-/** Counts the duplicates of a publish that has succeeded, and updates their originals. */
+/** Counts the duplicates of a publish that has succeeded, and updates the jobs that had their dedup IDs. */
 export function* applyDuplicates(
   state: QueueState,
   topic: Topic,
-  { repeated, requested }: Deduplicated,
+  { repeated, requested, purged, hasSuccessor }: Deduplicated,
 ): Sliced<void> {
+  if (hasSuccessor) allowLeftoverTimers(state, topic);
+  for (const sequence of purged) {
+    if (state.reads.endsSlice()) yield;
+    const found = findOpen(state, topic, sequence);
+    if (found !== undefined) discardPurged(state, topic, found.meta, found.state === 'dead');
+  }
   if (repeated.length === 0 || !has(state, 'uniqueJobs')) return;
   const replaced = repeated.filter((each) => each.replaced).length;
   addTally(topic, 'replaced', replaced);

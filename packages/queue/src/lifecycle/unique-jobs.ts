@@ -9,6 +9,7 @@ import type { Holder } from '../state/jobs/dedup-holders.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, liveCount, stateOf } from '../state/topics/topic.ts';
+import { awaitsPurge } from './cancellation.ts';
 import { detach, reattach } from './edits.ts';
 import { saveFirstDelivery } from './extend-lease.ts';
 import { makeReadyAgain } from './retry.ts';
@@ -28,7 +29,7 @@ export function absorbs(
   const meta = holder.run.readHead();
   const isRunning = topic.leases.get(meta.sequence)?.prefetched === false;
   if (!isRunning && (meta.expiresAt ?? Infinity) <= state.at) return false;
-  if (awaitsPurge(topic, holder)) return false;
+  if (awaitsPurge(topic, holder.run)) return false;
   if (!needsUnstarted(holder, message)) return true;
   // Other jobs depend on the result of a step, so its content must stay.
   if (isRunning || holder.job?.step !== undefined) return false;
@@ -63,15 +64,6 @@ export function isStranded(state: QueueState, topic: Topic, { run }: Holder): bo
 /** Returns whether the timer of a key's rate limit is stored under a message's sequence. Two keys cannot share a sequence. */
 const namesRateTimer = ({ keyRates }: Topic, { key, sequence }: MessageMeta): boolean =>
   key !== undefined && keyRates.find(key)?.sequence === sequence;
-
-/** Returns whether a purge that is still running will discard a job. */
-function awaitsPurge(topic: Topic, { run: { sequence, publishedAt } }: Holder): boolean {
-  const { purge } = topic;
-  if (purge?.phase !== 'live' || sequence <= purge.after || sequence > purge.through) return false;
-  return (
-    publishedAt <= purge.publishedBy && ['all', stateOf(topic, sequence)].includes(purge.state)
-  );
-}
 
 const historyOf = ({ leases, delayed, ready }: Topic, meta: MessageMeta): DeliveryHistory =>
   (leases.get(meta.sequence) ?? delayed.find(meta.sequence))?.history ?? ready.historyOf(meta);

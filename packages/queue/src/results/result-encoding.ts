@@ -23,6 +23,7 @@ import {
   type Refused,
   type Repeated,
   type Settled,
+  heldByDeadLetter,
 } from './result.ts';
 
 export type Success = Exclude<QueueResult, Refused>;
@@ -174,6 +175,7 @@ const SettledCode = {
   'topic-full': 10,
   'message-too-large': 11,
   'too-many-copies': 12,
+  'duplicate-of-dead-letter': 13,
 } as const;
 
 const REFUSALS = [
@@ -189,7 +191,11 @@ const REFUSALS = [
 ] as const;
 
 function writeSettled(to: ByteSink, settled: Settled): ByteSink {
-  if (!settled.ok) return to.u8(SettledCode[settled.code]);
+  if (!settled.ok) {
+    const { code, deadLetter } = settled;
+    to.u8(SettledCode[code]);
+    return deadLetter === undefined ? to : to.u64(deadLetter.topicNumber).u64(deadLetter.sequence);
+  }
   const { already, leaseExpiresAt } = settled;
   if (leaseExpiresAt === undefined) return to.u8(already ? SettledCode.already : SettledCode.done);
   return to.u8(already ? SettledCode.alreadyExtended : SettledCode.extended).u64(leaseExpiresAt);
@@ -197,6 +203,8 @@ function writeSettled(to: ByteSink, settled: Settled): ByteSink {
 
 function readSettled(reader: ByteReader): Settled {
   const number = reader.u8();
+  if (number === SettledCode['duplicate-of-dead-letter'])
+    return heldByDeadLetter({ topicNumber: reader.u64(), sequence: reader.u64() });
   const code = REFUSALS.find((each) => SettledCode[each] === number);
   if (code !== undefined) return { ok: false, code };
   if (number > SettledCode.alreadyExtended) reader.fail();

@@ -1,4 +1,5 @@
 import type { ByteSlice } from '../bytes/byte-writer.ts';
+import type { JobId } from '../message/job-fields.ts';
 import type { Message } from '../message/message.ts';
 
 /**
@@ -189,12 +190,19 @@ export type Settled =
       /** For an extended lease, the new expiry time in ms since the Unix epoch. */
       readonly leaseExpiresAt?: number;
     }
-  | { readonly ok: false; readonly code: SettleRefusal };
+  | SettleRefused;
+
+export interface SettleRefused {
+  readonly ok: false;
+  readonly code: SettleRefusal;
+  /** For `duplicate-of-dead-letter`, the job that has the dedup ID. */
+  readonly deadLetter?: JobId;
+}
 
 export type SettleRefusal =
   /** The token does not belong to this topic. The token is forged or was issued for a deleted topic. */
   | 'invalid-token'
-  /** The lease expired or was ended by a purge. The message may have been delivered again. */
+  /** The lease has ended. For an ack, the message has also been delivered again, changed or removed, or is dead. */
   | 'lease-lost'
   /** Another client deleted or rejected the message while it was leased. */
   | 'cancelled'
@@ -202,8 +210,12 @@ export type SettleRefusal =
   | 'settled-otherwise'
   | FollowUpRefusal;
 
-/** Why the follow-up messages of an ack could not be published. The ack then has no effect, and the lease is still held. */
-export type FollowUpRefusal = CapacityRefusal | 'unknown-target' | 'too-many-copies';
+/** Why the follow-up messages of an ack could not be published. The ack then has no effect, and does not end the lease. */
+export type FollowUpRefusal =
+  | CapacityRefusal
+  | 'unknown-target'
+  | 'too-many-copies'
+  | 'duplicate-of-dead-letter';
 
 /** A message that is leased to the holder of `token`. */
 export interface Delivery {
@@ -284,6 +296,8 @@ export interface Refused {
   readonly step?: string;
   /** For `unknown-step`, the sequence of the job that lacks the step. */
   readonly sequence?: number;
+  /** For `duplicate-of-dead-letter`, the job that has the dedup ID. */
+  readonly deadLetter?: JobId;
 }
 
 /** The reasons why a topic can reject new messages. */
@@ -326,6 +340,8 @@ export type QueueRefusal =
   | 'too-many-subscriptions'
   /** The publish would create more than `COPIES_MAX` copies. */
   | 'too-many-copies'
+  /** The window of a dedup ID has ended, but a dead letter still has the ID. */
+  | 'duplicate-of-dead-letter'
   | 'unknown-flow'
   /** The lease that is needed to record steps has ended, or its message was cancelled. */
   | 'lease-lost'
@@ -379,5 +395,12 @@ export type QueueRefusal =
 export function messageId(topicNumber: number, sequence: number): string {
   return `${topicNumber}-${sequence}`;
 }
+
+/** Refuses a message or a flow whose dedup ID belongs to a dead letter. */
+export const heldByDeadLetter = ({ topicNumber, sequence }: JobId): Refused & SettleRefused => ({
+  ok: false,
+  code: 'duplicate-of-dead-letter',
+  deadLetter: { topicNumber, sequence },
+});
 
 export const refused = (code: QueueRefusal): Refused => ({ ok: false, code });

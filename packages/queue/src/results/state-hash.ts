@@ -143,6 +143,7 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'unknown-step': 69,
   'results-too-large': 72,
   'keyed-backlog': 81,
+  'duplicate-of-dead-letter': 90,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;
@@ -156,6 +157,7 @@ const SettleRefusalCode: Readonly<Record<SettleRefusal, number>> = {
   'topic-full': 11,
   'message-too-large': 12,
   'too-many-copies': 13,
+  'duplicate-of-dead-letter': 14,
 };
 
 /**

@@ -224,7 +224,7 @@ export class WalkedTopic {
     this.#of('due times').addFound([at, sequence, kind, note]);
   }
 
-  /** Returns whether a cancellation has freed the dedup ID of a message, which leaves the ID's timer entry behind. */
+  /** Returns whether the dedup ID of a message was freed or passed to a successor, which leaves the ID's timer entry behind. */
   #isFreed(id: string, sequence: number): boolean {
     const key = Buffer.from(dedupKeyOf(this.record.slot, id), 'latin1');
     const value = this.#reader.get(key);

@@ -17,8 +17,14 @@ export function commandOf(bytes: Buffer): Command | undefined {
       return { ...once, command: commandOf(inner) as PlainCommand };
     }
     case 'publish': {
-      const { kind, topic, producer, messages } = decoded;
-      return { kind, topic, producer, messages: messages.map(asMessage) };
+      const { kind, topic, producer, messages, predecessor } = decoded;
+      return {
+        kind,
+        topic,
+        producer,
+        messages: messages.map(asMessage),
+        ...(predecessor && { predecessor }),
+      };
     }
     case 'put-schedule':
       return { ...decoded, message: asMessage(decoded.message) };

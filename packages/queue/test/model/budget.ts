@@ -3,6 +3,7 @@ import { ATTRIBUTE_OVERHEAD_BYTES } from '../../src/limits.ts';
 import type { Message, NewMessage } from '../../src/message/message.ts';
 import type { DeathReason } from '../../src/views/queue-view.ts';
 import { failStep, hasDeadChildren, ownStepOf, removeStep, stepOf } from './flow-steps.ts';
+import { freeIdOfDiscarded } from './freed-dedup-ids.ts';
 import { type Delay, type ModelMessage, originalOf, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -143,12 +144,14 @@ export function discard(
   topic: ReferenceTopic,
   held: ModelMessage,
   cause: keyof typeof DISCARDS,
+  freesDedupId = true,
 ): void {
   const [counter, verb] = DISCARDS[cause];
   if (counter === 'deadRemoved') topic.count(counter);
   else topic.counts[counter] += 1;
   if (topic.hasSteps) charge(state, topic, held);
   topic.remove(held);
+  if (freesDedupId) freeIdOfDiscarded(state, topic, held);
   for (const step of [stepOf(state, held), ownStepOf(state, held)])
     if (step !== undefined)
       removeStep(state, step, verb, cause === 'cancelled' ? 'cancel' : undefined);

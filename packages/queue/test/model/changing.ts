@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import type { ChangeLeased } from '../../src/commands/change-leased.ts';
 import type { ChangeMessage } from '../../src/commands/change.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
@@ -35,6 +36,10 @@ export function changeMessage(
   // position.
   topic.move(held, { state: 'delayed', until: Infinity, byClock: false, waits: false, blocks });
   held.message = message;
+  if (held.deliveries > 0 && has(state, 'expiredAcks')) {
+    held.revokedThrough = held.deliveries;
+    topic.usesJobs = true;
+  }
   if (next.state === 'waiting' && ttlMs !== undefined)
     topic.move(held, { ...next, startsTtl: false });
   else if (next.state !== 'delayed') topic.move(held, next);

@@ -3,7 +3,7 @@ import type { CancelFlow, PublishFlow } from '../../src/commands/flows.ts';
 import type { PlainCommand } from '../../src/commands/plain-commands.ts';
 import type { Signal } from '../../src/commands/signal.ts';
 import { FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
-import { type QueueResult, refused } from '../../src/results/result.ts';
+import { type QueueResult, heldByDeadLetter, refused } from '../../src/results/result.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
@@ -42,6 +42,20 @@ import {
 import { fireTimer, setClosed } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 
+/** Returns the result of publishing a flow with the dedup ID of `flow`, unless that ID is free. */
+function findRepeat(state: ReferenceState, flow: ModelFlow): QueueResult | undefined {
+  const open = flow.steps.find(isOpen);
+  const isInWindow = state.at < flow.reservedUntil;
+  const first = state.topics.find(({ name }) => name === [...flow.topics][0]);
+  const hasStopped = stateOf(flow) === 'cancelled' || stateOf(flow) === 'failed';
+  if (hasStopped && has(state, 'freedDedupIds') && !first?.settings.dedupStrict) {
+    if (open === undefined || stateOf(flow) === 'cancelled') return undefined;
+    const own = { topicNumber: open.topic.number, sequence: open.held?.message.sequence ?? 0 };
+    if (!isInWindow) return heldByDeadLetter(open.original ?? own);
+  }
+  return open || isInWindow ? { ok: true, kind: 'flow-repeated', flow: flow.number } : undefined;
+}
+
 export function publishFlow(state: ReferenceState, command: PublishFlow): QueueResult {
   const { retentionMs, identity } = command;
   const { name: flowName = command.steps.at(-1)?.name ?? '', dedupId } = identity ?? {};
@@ -52,8 +66,8 @@ export function publishFlow(state: ReferenceState, command: PublishFlow): QueueR
       flow.identity?.dedupId === dedupId &&
       [...flow.topics][0] === command.steps[0]?.topic,
   );
-  if (known && (known.steps.some(isOpen) || state.at < known.reservedUntil))
-    return { ok: true, kind: 'flow-repeated', flow: known.number };
+  const repeated = known && findRepeat(state, known);
+  if (repeated) return repeated;
   const steps = admitSteps(state, command.steps);
   if ('code' in steps) return steps;
   state.flowsCreated += 1;

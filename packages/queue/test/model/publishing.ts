@@ -17,6 +17,8 @@ import {
   type FollowUpRefusal,
   type QueueResult,
   type Refused,
+  type SettleRefused,
+  heldByDeadLetter,
   refused,
 } from '../../src/results/result.ts';
 import type { ProducerStep } from '../../src/state/dedup/producers.ts';
@@ -39,7 +41,7 @@ import {
 export function publish(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { producer, messages }: Pick<Publish, 'producer' | 'messages'>,
+  { producer, messages, predecessor }: Pick<Publish, 'producer' | 'messages' | 'predecessor'>,
 ): QueueResult {
   const published = { ok: true, kind: 'published', topicNumber: topic.number } as const;
   if (producer !== undefined) {
@@ -48,7 +50,8 @@ export function publish(
     if (before !== undefined && before.count !== messages.length) return refused('step-reused');
     if (before) return { ...published, ...before, duplicate: true, repeated: [] };
   }
-  const found = deduplicate(state, topic, messages);
+  const found = deduplicate(state, topic, messages, { predecessor });
+  if (found.deadLetter) return heldByDeadLetter(found.deadLetter);
   const { fresh, repeated } = found;
   const code = checkReplacements(found);
   if (code !== undefined) return refused(code);
@@ -115,14 +118,15 @@ export function publishFollowUps(
   state: ReferenceState,
   followUps: readonly FollowUp[],
   acked: ModelMessage,
-): FollowUpRefusal | undefined {
+): FollowUpRefusal | SettleRefused | undefined {
   const batches: Deduplicated[] = [];
   const fanOuts: FanOut[] = [];
   for (const name of new Set(followUps.map(({ topic }) => topic))) {
     const source = state.topics.find((topic) => topic.name === name);
     if (source === undefined) return 'unknown-target';
     const messages = followUps.filter(({ topic }) => topic === name).map((each) => each.message);
-    const found = deduplicate(state, source, messages, acked);
+    const found = deduplicate(state, source, messages, { acked });
+    if (found.deadLetter) return heldByDeadLetter(found.deadLetter);
     const refusal = checkReplacements(found);
     if (refusal !== undefined) return refusal;
     batches.push(found);

@@ -18,7 +18,7 @@ import { firstAlive } from './delivery-order.ts';
 import { runFlowTasks } from './flows.ts';
 import { stepOfReview } from './key-review.ts';
 import { type Lease, type ModelMessage, leaseEnd } from './model-message.ts';
-import { settle } from './settling.ts';
+import { findReturned, settle } from './settling.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -92,11 +92,12 @@ export function findLostLeases(
 
 /** Delivers a ready message. */
 export function grant(
-  { at, gaps }: ReferenceState,
+  state: ReferenceState,
   topic: ReferenceTopic,
   held: ModelMessage,
   terms: Pick<Lease, 'leaseMs' | 'prefetched' | 'lane'>,
 ): void {
+  const { at, gaps } = state;
   topic.use(at, 1);
   topic.useKey(held.message.key, at, held.message.sequence);
   topic.serve(held);
@@ -107,6 +108,11 @@ export function grant(
   const endsAt = at + terms.leaseMs;
   const granted = { ...terms, endsAt, gapsBefore: gaps, registeredAt: endsAt };
   topic.move(held, { state: 'leased', lease: granted });
+  const next = findReturned(state, { topic, held });
+  const hasExpired = held.history.at(-1)?.kind === 'lease-expired';
+  if (next === undefined || !hasExpired || next.message.sequence < held.message.sequence) return;
+  next.revokedThrough = next.deliveries;
+  topic.usesJobs = true;
 }
 
 export function pop(state: ReferenceState, topic: ReferenceTopic): QueueResult {

@@ -1,10 +1,10 @@
 import { has } from '@rrmq/contract/features';
 import type { Remove } from '../../src/commands/remove.ts';
 import { RECEIVE_BYTES_MAX } from '../../src/limits.ts';
-import type { JobIdentity } from '../../src/message/job-fields.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
 import { charge, deadLetter, discard, mustStop } from './budget.ts';
 import { removeCompleted } from './completing.ts';
+import { freeDedupId } from './freed-dedup-ids.ts';
 import { type ModelMessage, isDead, originalOf } from './model-message.ts';
 import { leaseOf, note, rememberSettlement } from './settling.ts';
 import type { ReferenceState } from './state.ts';
@@ -23,7 +23,7 @@ export function remove(model: ReferenceState, topic: ReferenceTopic, command: Re
     bytes += found.message.body.length;
     if ('completion' in found) removeCompleted(model, topic, found);
     else if (state !== 'all' && state !== found.status.state) continue;
-    else if (reason === undefined) cancel(model, topic, found);
+    else if (reason === undefined) cancel(model, topic, found, command.freeDedupId);
     else if (isDead(found)) continue;
     else reject(model, topic, found, reason);
     if (command.freeDedupId) freeDedupId(model, originalOf(topic.number, found.message));
@@ -33,9 +33,14 @@ export function remove(model: ReferenceState, topic: ReferenceTopic, command: Re
   return { ok: true, kind: 'purged', topicNumber, purged, goesOn: false };
 }
 
-export function cancel(state: ReferenceState, topic: ReferenceTopic, held: ModelMessage): void {
+export function cancel(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  held: ModelMessage,
+  freesDedupId = true,
+): void {
   if (leaseOf(state, held)) rememberSettlement(topic, held, 'cancelled');
-  discard(state, topic, held, 'cancelled');
+  discard(state, topic, held, 'cancelled', freesDedupId);
 }
 
 function reject(
@@ -47,15 +52,4 @@ function reject(
   if (leaseOf(state, held)) rememberSettlement(topic, held, 'cancelled');
   note(held, { at: state.at, kind: 'rejected', reason });
   deadLetter(state, topic, held, 'rejected');
-}
-
-function freeDedupId(
-  { topics }: ReferenceState,
-  { topicNumber, sequence, dedupId }: JobIdentity,
-): void {
-  const topic = topics.find(({ number }) => number === topicNumber);
-  if (topic === undefined) return;
-  topic.usesJobs = true;
-  for (const each of topic.remembered)
-    if (each.sequence === sequence && each.id === dedupId) each.isDropped = true;
 }

@@ -73,12 +73,13 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Req
   if (parts?.topicNumber !== topic.number) return { ok: false, code: 'invalid-token' };
   const { sequence, delivery } = parts;
   const held = topic.find(sequence);
-  const isRevoked = delivery <= (held?.revokedThrough ?? 0);
-  if (held && !isRevoked && mayBeLate(topic, held, settlement) && held.status.state !== 'leased')
-    charge(state, topic, held);
-  const isAnyDelivery = settlement.late && action === 'ack' && !('publish' in settlement);
-  const isLatest = held !== undefined && (isAnyDelivery || held.deliveries === delivery);
   const before = topic.settlements.get(`${sequence}/${delivery}`);
+  const isRevoked = delivery <= (held?.revokedThrough ?? 0);
+  const isLate = held !== undefined && mayBeLate(state, { topic, held }, settlement, before);
+  if (isLate && !isRevoked && held.status.state !== 'leased') charge(state, topic, held);
+  const isAnyDelivery = isLate && settlement.late && action === 'ack';
+  const isLatest = held !== undefined && (isAnyDelivery || held.deliveries === delivery);
+  const wasLeased = held?.status.state === 'leased';
   // A late ack must not skip the remaining steps of a durable job.
   const isUnfinished =
     held?.status.state === 'waiting' ||
@@ -87,8 +88,12 @@ function settleOne(state: ReferenceState, topic: ReferenceTopic, settlement: Req
     isLatest &&
     !isUnfinished &&
     !isRevoked &&
-    (leaseOf(state, held) ?? lateLease(state, { topic, held }, settlement));
-  if (held && lease) return settleLeased(state, { topic, held, lease }, settlement);
+    (leaseOf(state, held) ?? (isLate && lateLease(state, { topic, held }, settlement)));
+  if (held && lease) {
+    const outcome = settleLeased(state, { topic, held, lease }, settlement);
+    if (!outcome.ok && !wasLeased) requeue(state, { topic, held }, { state: 'ready' });
+    return outcome;
+  }
 
   if (before === undefined) return { ok: false, code: 'lease-lost' };
   if (before === 'cancelled') return { ok: false, code: before };
@@ -102,11 +107,29 @@ export const leaseOf = (
 ): Lease | undefined =>
   status.state === 'leased' && leaseEnd(status.lease, gaps) > at ? status.lease : undefined;
 
-const mayBeLate = (topic: ReferenceTopic, held: ModelMessage, settlement: Requested): boolean =>
-  (settlement.late || topic.settings.lateAcks === true) &&
-  held.status.state !== 'dead' &&
-  !('publish' in settlement) &&
-  (settlement.action === 'ack' || settlement.action === 'extend');
+function mayBeLate(
+  state: ReferenceState,
+  { topic, held }: HeldInTopic,
+  settlement: Requested,
+  earlier: string | undefined,
+): boolean {
+  if (held.status.state === 'dead') return false;
+  const { action } = settlement;
+  if (has(state, 'expiredAcks') && action === 'ack' && earlier === undefined) return true;
+  const isAllowed = settlement.late || topic.settings.lateAcks === true;
+  return isAllowed && !('publish' in settlement) && (action === 'ack' || action === 'extend');
+}
+
+/** Returns the next job of a key whose jobs run one at a time, if that job has been delivered before. */
+export function findReturned(
+  state: ReferenceState,
+  { topic, held }: HeldInTopic,
+): ModelMessage | undefined {
+  const { key } = held.message;
+  if (key === undefined || !has(state, 'expiredAcks')) return undefined;
+  const [next] = limitsOf(topic.settings, key).concurrency === 1 ? topic.readyOf(key) : [];
+  return next !== undefined && next.deliveries > 0 ? next : undefined;
+}
 
 /** Returns the lease that a late ack or extension settles, if the topic accepts the settlement. */
 function lateLease(
@@ -115,8 +138,10 @@ function lateLease(
   settlement: Requested,
 ): Lease | undefined {
   const [{ action }, { status }, { key }] = [settlement, held, held.message];
-  if (!mayBeLate(topic, held, settlement)) return undefined;
   if (status.state === 'leased') return status.lease.isDeferred ? undefined : status.lease;
+  const next = findReturned(state, { topic, held });
+  const mustRunAgain = next !== undefined && next.revokedThrough === next.deliveries;
+  if (mustRunAgain && next.message.sequence < held.message.sequence) return undefined;
   const { at, gaps: gapsBefore } = state;
   if (action === 'extend') {
     if (status.state !== 'ready' || topic.leasable(at) <= 0) return undefined;
@@ -146,11 +171,12 @@ function settleLeased(state: ReferenceState, target: Leased, settlement: Settlem
     ...each,
     message: inheritSchedule(state, topic, held, each.message),
   });
-  const code =
+  const refusal =
     'publish' in settlement
       ? publishFollowUps(state, settlement.publish.map(inherit), held)
       : undefined;
-  if (code !== undefined) return { ok: false, code };
+  if (typeof refusal === 'string') return { ok: false, code: refusal };
+  if (refusal !== undefined) return refusal;
   if (settlement.action !== 'ack') saveFirstDelivery(state, target);
   rememberSettlement(topic, held, settlement.action);
   end(state, target, settlement);

@@ -1,12 +1,14 @@
 // Decides which messages are duplicates, and what they do to the job that has their dedup ID.
 import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../../src/bytes/byte-writer.ts';
-import type { JobFields } from '../../src/message/job-fields.ts';
+import type { JobFields, JobId } from '../../src/message/job-fields.ts';
 import type { NewMessage } from '../../src/message/message.ts';
 import type { CapacityRefusal, Repeated } from '../../src/results/result.ts';
+import { charge, discard } from './budget.ts';
 import { ttlOf } from './expiry.ts';
+import { isFreedByRemoval } from './freed-dedup-ids.ts';
 import { saveFirstDelivery } from './lease-starts.ts';
-import { type ModelMessage, bytesOf, originalOf } from './model-message.ts';
+import { type ModelMessage, bytesOf, isDead, originalOf } from './model-message.ts';
 import { contentOf, delayIn, statusOf } from './new-messages.ts';
 import type { ReferenceState } from './state.ts';
 import { subscriptionsOf } from './subscriptions.ts';
@@ -23,19 +25,35 @@ export interface Deduplicated {
   readonly fresh: NewMessage[];
   readonly repeated: Repeated[];
   readonly requests: Map<ModelMessage, Request>;
+  /** The jobs that lose their reserved IDs to new messages, because they are being acked or purged. */
+  readonly displaced: Map<ModelMessage, 'acked' | 'purged'>;
+  deadLetter?: JobId;
+}
+
+/** Where the messages of a publish or an ack come from. */
+interface Origin {
+  readonly acked?: ModelMessage;
+  readonly predecessor?: JobId | undefined;
 }
 
 /**
- * Separates new messages from the duplicates of stored jobs and of earlier messages in the publish. `acked` is the job
- * whose ack carries the messages.
+ * Separates new messages from the duplicates of stored jobs and of earlier messages in the publish. Child jobs have no
+ * `origin`.
  */
 export function deduplicate(
   state: ReferenceState,
   topic: ReferenceTopic,
   messages: readonly NewMessage[],
-  acked?: ModelMessage,
+  origin?: Origin,
 ): Deduplicated {
-  const found: Deduplicated = { topic, fresh: [], repeated: [], requests: new Map() };
+  const found: Deduplicated = {
+    topic,
+    fresh: [],
+    repeated: [],
+    requests: new Map(),
+    displaced: new Map(),
+  };
+  const acked = origin?.acked;
   const { fresh, repeated, requests } = found;
   const hasSubscribers = state.subscriptions.some(({ source }) => source === topic.name);
   for (const [position, message] of messages.entries()) {
@@ -48,9 +66,14 @@ export function deduplicate(
     const earlier = fresh.findLastIndex((each) => each.dedupId === dedupId);
     const { sequence, holder } =
       earlier === -1
-        ? findHolder(state, topic, message, acked)
+        ? findHolder(state, topic, message, origin)
         : { sequence: topic.lastSequence + 1 + earlier };
     if (acked && job?.dedupUntil && holder && !mayDropFollowUp(state, topic, holder)) {
+      fresh.push(message);
+      continue;
+    }
+    const isReserved = sequence !== undefined && earlier === -1 && holder === undefined;
+    if (origin && isReserved && takesReservedId(state, found, { dedupId, sequence }, acked)) {
       fresh.push(message);
       continue;
     }
@@ -66,6 +89,41 @@ export function deduplicate(
     });
   }
   return found;
+}
+
+/** Returns every stored job that is not completed, with the ID and the dedup ID that it was published with. */
+const listJobs = ({ topics }: ReferenceState) =>
+  topics.flatMap((location) =>
+    location.held.map((held) => ({ location, held, ...originalOf(location.number, held.message) })),
+  );
+
+/** Returns whether a plain message takes a reserved ID. Notes the job that loses the ID, or that refuses the message. */
+function takesReservedId(
+  state: ReferenceState,
+  found: Deduplicated,
+  { dedupId, sequence }: { dedupId: string; sequence: number },
+  acked: ModelMessage | undefined,
+): boolean {
+  const { topic } = found;
+  const job = listJobs(state).find(
+    (each) => each.topicNumber === topic.number && each.sequence === sequence,
+  );
+  if (job === undefined || topic.settings.dedupStrict) return false;
+  const { held, location } = job;
+  if (held === acked && job.dedupId === dedupId && has(state, 'successorJobs')) {
+    found.displaced.set(held, 'acked');
+    return true;
+  }
+  if (location !== topic || !has(state, 'freedDedupIds')) return false;
+  if (isFreedByRemoval(state, topic, dedupId) && awaitsPurge(topic, held)) {
+    found.displaced.set(held, 'purged');
+    return true;
+  }
+  const isInWindow = topic.remembered.some(
+    ({ id, isDropped, until }) => id === dedupId && !isDropped && state.at < until,
+  );
+  if (isDead(held) && !isInWindow) found.deadLetter ??= { topicNumber: topic.number, sequence };
+  return false;
 }
 
 /**
@@ -128,8 +186,13 @@ export function findHolder(
   state: ReferenceState,
   topic: ReferenceTopic,
   message: NewMessage,
-  acked?: ModelMessage,
+  { acked, predecessor }: Origin = {},
 ): { sequence: number | undefined; holder?: ModelMessage } {
+  const own = listJobs(state).find(
+    ({ held, dedupId }) => held === acked && dedupId === message.dedupId,
+  );
+  const publisher = has(state, 'successorJobs') ? (own ?? predecessor) : undefined;
+  const succeeded = publisher?.topicNumber === topic.number ? publisher.sequence : 0;
   const reserved = findDuplicate(state, topic, message.dedupId);
   const isPlain = message.job?.dedupUntil === undefined;
   const [newest] = topic
@@ -138,6 +201,7 @@ export function findHolder(
     .filter(
       ({ held, topicNumber, dedupId, sequence }) =>
         held !== acked &&
+        sequence > succeeded &&
         topicNumber === topic.number &&
         (held.message.job?.dedupUntil === undefined
           ? !isPlain && sequence === reserved
@@ -173,15 +237,16 @@ const hasStarted = (held: ModelMessage): boolean =>
   (held.ownFlow ?? held.message.job?.step) !== undefined;
 
 /** Returns whether an elapsed TTL or a running purge is about to remove a job. */
-function willBeRemoved(
-  { at }: ReferenceState,
-  { purging }: ReferenceTopic,
-  held: ModelMessage,
-): boolean {
-  const { expiresAt = Infinity, sequence } = held.message;
-  if (expiresAt <= at && !isRunning(held)) return true;
+function willBeRemoved({ at }: ReferenceState, topic: ReferenceTopic, held: ModelMessage): boolean {
+  const { expiresAt = Infinity } = held.message;
+  return (expiresAt <= at && !isRunning(held)) || awaitsPurge(topic, held);
+}
+
+function awaitsPurge({ purging }: ReferenceTopic, held: ModelMessage): boolean {
   if (purging === undefined) return false;
-  return sequence > purging.examined.live && sequence <= purging.through && purging.matches(held);
+  const { sequence } = held.message;
+  const examined = purging.examined[isDead(held) ? 'dead' : 'live'];
+  return sequence > examined && sequence <= purging.through && purging.matches(held);
 }
 
 interface Fields {
@@ -223,6 +288,12 @@ export function checkReplacements({
 /** Counts the duplicates of an accepted publish, and applies them to the stored jobs. */
 export function applyDuplicates(state: ReferenceState, found: Deduplicated): void {
   const { topic, repeated, requests } = found;
+  for (const [held, why] of found.displaced) {
+    topic.usesJobs = true;
+    if (why === 'acked' || !topic.held.includes(held)) continue;
+    charge(state, topic, held);
+    discard(state, topic, held, 'purged');
+  }
   if (!has(state, 'uniqueJobs')) return;
   for (const { replaced } of repeated) topic.count(replaced ? 'replaced' : 'deduplicated');
   for (const [held, { mustRunAgain, replacement }] of requests) {

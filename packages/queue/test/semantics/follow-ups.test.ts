@@ -37,9 +37,12 @@ describeRules('an ack with follow-ups', (start) => {
     expect(t.messages('u').map(({ message }) => String(message.body))).toEqual(['b', 'd']);
   });
 
-  it('publishes nothing after the lease is lost', async () => {
+  it('publishes nothing once the job has been delivered again', async () => {
     const t = await leased(start);
-    const settled = t.pass(1000).ack('a', { publish: [to('u', 'b')] });
+    const { token } = t.delivery('a');
+    t.pass(1000).advance();
+    t.receive();
+    const settled = t.settle({ action: 'ack', token, publish: [to('u', 'b')] });
     expect(settled).toEqual({ ok: false, code: 'lease-lost' });
     expect(t.states('u')).toEqual({});
   });

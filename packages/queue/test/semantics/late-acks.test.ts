@@ -16,12 +16,95 @@ async function startExpired(
   return t;
 }
 
-describeRules('late acks', (start) => {
-  it('are rejected by default', async () => {
+const NEXT = { publish: [{ topic: 'u', message: { contentType: '', body: 'next' } }] };
+
+describeRules('an ack after the lease has expired', (start) => {
+  it.each(['before', 'after'])(
+    'counts once, with its follow-ups, %s the leader has noticed',
+    async (when) => {
+      const t = await start();
+      t.create('u');
+      t.publish({ text: 'a', key: 'k' }, { text: 'b', key: 'k' });
+      t.receive(1, { leaseMs: 1000 });
+      t.pass(1000);
+      if (when === 'after') t.advance();
+      expect(t.ack('a', NEXT)).toEqual(DONE);
+      expect(t.ack('a', NEXT)).toEqual({ ok: true, already: true });
+      expect([t.states('u'), t.stats().acked, t.receive(2)]).toEqual([{ next: 'ready' }, 1, ['b']]);
+    },
+  );
+
+  it.each<[string, (t: Script) => unknown]>([
+    ['delivered again', (t) => t.receive()],
+    ['delivered again and released', (t) => [t.receive(), t.release('a')]],
+    [
+      'changed',
+      (t) =>
+        t.run({ kind: 'change-message', topic: 't', topicNumber: 1, sequence: 1, priority: 9 }),
+    ],
+    [
+      'canceled',
+      (t) => t.run({ kind: 'remove', topic: 't', topicNumber: 1, sequences: [1], state: 'all' }),
+    ],
+    ['dead', (t) => [t.receive(), t.reject('a')]],
+  ])('publishes nothing once the job is %s', async (_, act) => {
     const t = await startExpired(start, {});
-    expect(t.ack('a')).toEqual(LOST);
+    t.create('u');
+    const { token } = t.delivery('a');
+    act(t);
+    expect(t.settle({ action: 'ack', token, ...NEXT })).toEqual(LOST);
+    expect([t.stats().acked, t.states('u')]).toEqual([0, {}]);
   });
 
+  it('does not count after a nack or a release, and no other settlement counts', async () => {
+    const t = await startExpired(start, {});
+    expect([t.extend('a'), t.nack('a'), t.reject('a')]).toEqual([LOST, LOST, LOST]);
+    for (const end of [() => t.release('a'), () => t.nack('a', { delayMs: 0 })]) {
+      t.receive();
+      end();
+      expect(t.ack('a')).toEqual({ ok: false, code: 'settled-otherwise' });
+    }
+  });
+
+  it('leaves the job ready, without another failure, if its follow-ups are refused', async () => {
+    const t = await startExpired(start, {});
+    expect(t.ack('a', NEXT)).toEqual({ ok: false, code: 'unknown-target' });
+    t.pass(1000).advance();
+    expect(t.message('a')).toMatchObject({ state: 'ready', failures: 1 });
+    t.create('u');
+    expect(t.ack('a', NEXT)).toEqual(DONE);
+  });
+
+  it('does not unblock a key while another of its jobs runs', async () => {
+    const t = await start();
+    t.publish(
+      { text: 'early', key: 'k', delayMs: 500 },
+      { text: 'a', key: 'k' },
+      { text: 'b', key: 'k' },
+    );
+    t.receive(1, { leaseMs: 1000 });
+    t.pass(1000).advance();
+    expect(t.receive(3)).toEqual(['early']);
+    expect([t.ack('a'), t.receive()]).toEqual([DONE, []]);
+    expect([t.ack('early'), t.receive()]).toEqual([DONE, ['b']]);
+  });
+
+  it.each([
+    ['counts for a whole batch of one key', false, [DONE, DONE], []],
+    ['does not count for the jobs behind one that has run again', true, [LOST, LOST], ['b']],
+  ])('%s', async (_, runsAgain, outcomes, next) => {
+    const t = await start();
+    t.publish(...['a', 'b', 'c'].map((text) => ({ text, key: 'k' })));
+    t.receive(3, { leaseMs: 1000, sameKey: true });
+    t.pass(1000).advance();
+    if (runsAgain) t.receive();
+    t.ack('a');
+    expect([t.ack('c'), t.ack('b')]).toEqual(outcomes);
+    expect(t.receive()).toEqual(next);
+  });
+});
+
+describeRules('late acks with `lateAcks`', (start) => {
   it('complete a message once after its lease has expired', async () => {
     const t = await startExpired(start);
     expect(t.ack('a')).toEqual(DONE);

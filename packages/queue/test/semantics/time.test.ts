@@ -177,7 +177,7 @@ describeRules('a lease', (start) => {
     t.pass(4999);
     expect(t.message('a').state).toBe('leased');
     t.pass(1);
-    expect(t.ack('a')).toEqual({ ok: false, code: 'lease-lost' });
+    expect(t.extend('a')).toEqual({ ok: false, code: 'lease-lost' });
     expect(t.advance()).toBe(1);
     expect(t.states()).toEqual({ a: 'ready' });
   });
@@ -237,7 +237,7 @@ describeRules('a lease', (start) => {
     t.publish('a', { text: 'b', delayMs: hourMs }, { text: 'c', ttlMs: hourMs });
     t.receive(1);
     t.gap(7 * hourMs);
-    expect(t.ack('a')).toEqual({ ok: false, code: 'lease-lost' });
+    expect(t.extend('a')).toEqual({ ok: false, code: 'lease-lost' });
     t.advance();
     expect(t.states()).toEqual({ a: 'ready', b: 'ready', c: 'dead' });
   });
@@ -270,7 +270,7 @@ describeRules('a jump in log time', (start) => {
     expect(t.advance()).toBe(0);
     expect(t.pass(1).advance()).toBe(1);
     expect(t.states()).toEqual({ b: 'leased', c: 'ready' });
-    expect(t.ack('c')).toEqual({ ok: false, code: 'lease-lost' });
+    expect(t.extend('c')).toEqual({ ok: false, code: 'lease-lost' });
     expect(t.receive(1, { leaseMs: 1000 })).toEqual(['c']);
     expect(t.delivery('c').leaseExpiresAt).toBe(t.at + 1000);
   });

@@ -47,12 +47,16 @@ const someUniqueMessage: fc.Arbitrary<NewMessage> = joined(
 
 const somePublish = (topic: string): fc.Arbitrary<Act> =>
   someRun(
-    fc.record({
-      kind: is('publish'),
-      topic: is(topic),
-      producer: fc.constant(undefined),
-      messages: fc.array(someUniqueMessage, { minLength: 1, maxLength: 3 }),
-    }),
+    fc.record(
+      {
+        kind: is('publish'),
+        topic: is(topic),
+        producer: fc.constant(undefined),
+        messages: fc.array(someUniqueMessage, { minLength: 1, maxLength: 3 }),
+        predecessor: fc.record({ topicNumber: fc.constantFrom(1, 2), sequence: fc.nat(8) }),
+      },
+      { requiredKeys: ['kind', 'topic', 'producer', 'messages'] },
+    ),
   );
 
 /** A lease of 0 ms expires at once. */

@@ -50,7 +50,7 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
     async rrmq(side) {
       await side.configure({ dedupMs: 7 * 24 * HOUR_MS });
       await side.add('removed', { dedupId: 'report-7' });
-      await side.topic.cancel({ dedupId: 'report-7' }, { freeDedupId: true });
+      await side.topic.cancel({ dedupId: 'report-7' });
       return addAtEachStage(side, { dedupId: 'report-7' });
     },
   },

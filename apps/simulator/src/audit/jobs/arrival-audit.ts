@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { type Message, messageId } from '@rrmq/queue';
 import type { DecodedMessage } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
@@ -57,10 +58,11 @@ export class ArrivalAudit {
   }
 
   applied(entry: JobEntry): void {
-    const arrivals = this.#expected(entry);
-    this.#checkCount(entry, arrivals);
     const { before, after } = entry;
     const gone = [...before.messages.values()].filter(({ id }) => !after.messages.has(id));
+    this.#endWindows(entry, gone);
+    const arrivals = this.#expected(entry);
+    this.#checkCount(entry, arrivals);
     const redrivable = gone.map(({ message }) => fingerprintOf({ ...message, dedupId: undefined }));
     const wanted = arrivals.map(({ topic, content }) => topic + fingerprintOf(content));
     for (const { id, topic, message } of after.messages.values()) {
@@ -136,6 +138,9 @@ export class ArrivalAudit {
         return [];
       }
       return item.publish.flatMap(({ topic, message }) => {
+        const own = entry.before.messages.get(settling.id);
+        if (own !== undefined && has(entry.now.view, 'successorJobs'))
+          this.#endWindow(own, message.dedupId);
         const arrivals = this.#publish(entry, topic, message);
         this.#coverage.add(arrivals.length === 0 ? 'follow-up-duplicate' : 'follow-up-published');
         if (arrivals.length > 1) this.#coverage.add('follow-up-copied');
@@ -190,8 +195,29 @@ export class ArrivalAudit {
     if (this.#freed.delete(key)) this.#coverage.add('freed-id-reused');
   }
 
+  /** Lets the dedup IDs of the jobs that an entry has removed without an ack be used again. */
+  #endWindows(entry: JobEntry, gone: readonly SeenMessage[]): void {
+    const { command, settlings, now } = entry;
+    if (!has(now.view, 'freedDedupIds') || command.kind === 'pop') return;
+    if (command.kind === 'remove' && command.freeDedupId === false) return;
+    for (const seen of gone) {
+      const isAcked = settlings.some(
+        (each) => each.id === seen.id && each.item.action === 'ack' && tookEffect(each),
+      );
+      const { dedupId } = seen.message.job?.links?.original ?? seen.message;
+      if (seen.state !== 'completed' && !isAcked) this.#endWindow(seen, dedupId);
+    }
+  }
+
+  /** Ends the window of a dedup ID, if the job was published with that ID. */
+  #endWindow({ topic, message }: SeenMessage, dedupId: string | undefined): void {
+    const own = message.job?.links?.original ?? { ...message, topicNumber: topic.number };
+    if (dedupId !== undefined && dedupId === own.dedupId)
+      this.#usedUntil.set(keyOf({ number: own.topicNumber }, own), 0);
+  }
+
   #free({ command }: JobEntry, gone: readonly SeenMessage[]): void {
-    if (command.kind !== 'remove' || command.freeDedupId === undefined) return;
+    if (command.kind !== 'remove' || command.freeDedupId !== true) return;
     for (const { topic, message } of gone) {
       this.#usedUntil.delete(keyOf(topic, message));
       this.#freed.add(keyOf(topic, message));

@@ -52,7 +52,8 @@ export class CompletionAudit {
     const { id, item, result, leasedAt } = settling;
     if (!result.ok && FOLLOW_UP_ERRORS.has(result.code)) {
       const isSettled = entry.settlings.some((other) => other.id === id && endsLease(other));
-      if (!isSettled && entry.after.messages.get(id)?.state !== 'leased')
+      const wasLeased = entry.before.messages.get(id)?.state === 'leased';
+      if (wasLeased && !isSettled && entry.after.messages.get(id)?.state !== 'leased')
         fail(entry, `${id} lost its lease, although its ack failed with ${result.code}`);
       this.#coverage.add('follow-up-refused');
     }

@@ -85,7 +85,8 @@ const isError = (value: unknown): boolean =>
  *
  * Settle the delivery with `ack`, `nack`, `release` or `reject`. Each method resolves when the cluster has stored the
  * result, and is safe to call without `await`. The methods reject with `lease-lost` if the lease has expired, or with
- * `cancelled` if the message was canceled. You can destructure the methods, as in `({ body, step }) => …`.
+ * `cancelled` if the message was canceled. An ack still counts after the expiry, until the next delivery.
+ * You can destructure the methods, as in `({ body, step }) => …`.
  */
 export class Delivery<Body = unknown, Result = unknown> {
   /** The ID that `publish` returned. It stays the same through retries, redrives and moves, so it suits idempotency keys. */

@@ -38,6 +38,8 @@ export function createBatchRunner<Body>(
     if (validating.length > 0) await Promise.all(validating);
     // An invalid job has lost its lease by now, as has one that was canceled or has timed out.
     const held = records.filter(isLeased);
+    // The handler does not get the others, so they must not be acked late.
+    for (const record of records) record.hasExpired = false;
     const [first] = held;
     if (first === undefined) return;
     const call = (): unknown => handler(held.map(({ job }) => job));

@@ -19,7 +19,7 @@ import type { DurableOptions, Ending } from '../../steps/execution-host.ts';
 import type { Execution } from '../../steps/execution.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import { type HandlerCall, HandlerContext } from '../jobs/handler-context.ts';
-import { type JobRecord, isLeased } from '../jobs/job-record.ts';
+import { type JobRecord, awaitsOutcome, isLeased } from '../jobs/job-record.ts';
 import { Lifecycle } from '../lifecycle.ts';
 import type { MakePrefetcher } from '../receiving/consumer.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
@@ -716,7 +716,7 @@ const listRecords = <Body>({ record, batch }: RunningJob<Body>): readonly JobRec
 
 /** Returns the jobs that a handler's outcome applies to. An error needs a job to be reported with. */
 function listAffected<Body>(job: RunningJob<Body>, failure?: object): JobRecord<Body>[] {
-  const unsettled = listRecords(job).filter(isLeased);
+  const unsettled = listRecords(job).filter(awaitsOutcome);
   return unsettled.length === 0 && failure !== undefined ? [job.record] : unsettled;
 }
 

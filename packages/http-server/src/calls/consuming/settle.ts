@@ -6,6 +6,7 @@ import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
+import { idText } from '../../selecting/job-lookup.ts';
 import { checkLeases } from './check-leases.ts';
 import { settlementsOf } from './settlements.ts';
 
@@ -74,7 +75,11 @@ export function settledText(
 
 function resultFieldsText(settled: Settled | undefined, clocks: Clocks): string {
   if (settled === undefined) return '';
-  if (!settled.ok) return `,"ok":false,"code":"${settled.code}"`;
+  if (!settled.ok) {
+    const { code, deadLetter } = settled;
+    const holder = deadLetter === undefined ? '' : `,"deadLetter":"${idText(deadLetter)}"`;
+    return `,"ok":false,"code":"${code}"${holder}`;
+  }
   const { already, leaseExpiresAt } = settled;
   const until =
     leaseExpiresAt === undefined ? '' : `,"leaseExpiresAt":"${timeText(leaseExpiresAt, clocks)}"`;

@@ -11,6 +11,7 @@ import { MINIMAL_APPLIED, parseProducer, wantsMinimal } from '../../request/para
 import { propose, withIdempotencyKey, withTopic } from '../../request/proposals.ts';
 import { commandError } from '../../request/queue-errors.ts';
 import { findResult, withFirstResponse } from '../../request/repeats.ts';
+import { parseMessageId } from '../../selecting/job-lookup.ts';
 import { checkUniqueJobs, withBlocked } from './fan-out.ts';
 import { checkTiming } from './message-timing.ts';
 import { isList, parseMessages, withTraceContext } from './new-messages.ts';
@@ -20,10 +21,15 @@ const DEDUP_CONFLICT = invalidParameter(
   'dedupId cannot be combined with Producer-* headers, which already deduplicate retries. Use one or the other.',
 );
 
+const LINES_WITH_PREDECESSOR = invalidParameter(
+  'An NDJSON upload cannot have a predecessor. Send the messages as JSON.',
+);
+
 /** Handles all publish formats: one message, a list of messages, raw bytes and NDJSON. */
 export const publishMessages: Handlers['publishMessages'] = (call, input) => {
-  const { topic, body } = input;
-  if (body === undefined) return publishLines(call, input);
+  const { topic, body, query } = input;
+  if (body === undefined)
+    return query.predecessor === undefined ? publishLines(call, input) : LINES_WITH_PREDECESSOR;
   const parsed = parseMessages(call, topic, body);
   if (parsed instanceof ErrorReply) return parsed;
   const producer = parseProducer(call);
@@ -42,7 +48,9 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   const { queue } = call.node;
   const uniqueError = checkUniqueJobs(call.node, topic, messages);
   if (uniqueError !== undefined && findResult(call) === undefined) return uniqueError;
-  const command = { kind: 'publish', topic, producer, messages } as const;
+  const predecessor =
+    query.predecessor === undefined ? undefined : parseMessageId(query.predecessor);
+  const command = { kind: 'publish', topic, producer, messages, predecessor } as const;
   const commit = (): undefined =>
     propose(call, withIdempotencyKey(call, command), (result, at) => {
       if (!result.ok) {

@@ -350,7 +350,7 @@ class AsyncWorker:
             work = handle(self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done)
             task = self._loop.create_task(work)
             self._tasks[task] = delivery
-            delivery.on_interrupt = partial(self._schedule, task.cancel)
+            delivery.on_interrupt = partial(self._schedule, partial(delivery.cancel_task, task))
             task.add_done_callback(self._free)
 
     def _free(self, task: asyncio.Task[None]) -> None:

@@ -193,7 +193,7 @@ class Leases:
                 # Another worker may have the job by now.
                 extended_at = max(each.confirmed_at, self._get_kept_at())
                 if each in self.held and monotonic() - extended_at > self.seconds:
-                    each.interrupt()
+                    each.interrupt(has_expired=True)
             return False
         for each, token, result in zip(deliveries, tokens, expand_results(response.json()), strict=True):
             if each not in self.held or each.token != token:

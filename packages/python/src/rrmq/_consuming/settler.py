@@ -187,7 +187,10 @@ class Settler:
 
     def _handle_result(self, settlement: Settlement, result: Json) -> None:
         if not result["ok"]:
-            return self._handle_refusal(settlement, result["code"], result["code"])
+            detail = result["code"]
+            if job_id := result.get("deadLetter"):
+                detail = f"The dead letter {job_id} has the same deduplication ID. Redrive or delete it."
+            return self._handle_refusal(settlement, result["code"], detail)
         if arguments := settlement.completion or settlement.find_failure():
             self._start_hook(*arguments)
         self._forget(settlement)
@@ -222,7 +225,9 @@ class Settler:
             if code in LOST_CODES:
                 delivery.interrupt()
         elif is_failure:
-            self.unsent.append(fail_attempt(delivery, self._topic, RuntimeError(reason)))
+            # A retry would repeat the handler's work, only to meet the same dead letter.
+            is_final = code == "duplicate-of-dead-letter"
+            self.unsent.append(fail_attempt(delivery, self._topic, RuntimeError(reason), is_final=is_final))
         elif self._is_closing:
             self.unsent.append(Settlement(delivery, "release"))
         else:

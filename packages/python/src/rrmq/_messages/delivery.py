@@ -1,5 +1,6 @@
 """Leased messages, and the response format that carries them."""
 
+import asyncio
 import base64
 import io
 import math
@@ -85,6 +86,8 @@ class Delivery:
     # Once the outcome is decided, anything else that the handler does is ignored.
     is_decided: bool = False
     is_interrupted: bool = False
+    # Whether only the lease's expiry has interrupted the job, and the handler has not been told yet.
+    may_ack_late: bool = False
     on_interrupt: Callable[[], object] | None = None
     # From when the worker command may kill the process, unless the handler has ended.
     kill_at: float | None = None
@@ -163,12 +166,26 @@ class Delivery:
             return parse_value(self.content)
         return require_parsed(self.content)
 
-    def interrupt(self) -> None:
+    def interrupt(self, *, has_expired: bool = False) -> None:
+        """Tells the handler to stop. With `has_expired`, its job is still acked if it does not notice."""
+        is_undisturbed = self.may_ack_late or not self.is_interrupted
+        self.may_ack_late = has_expired and is_undisturbed
         if not self.is_interrupted:
             self.is_interrupted = True
             if notify := self.on_interrupt:
                 notify()
             self.note_change()
+
+    def reveal_interruption(self) -> bool:
+        """Returns whether the job is interrupted, to a handler that may then skip the rest of its work."""
+        if is_interrupted := self.is_interrupted:
+            self.may_ack_late = False
+        return is_interrupted
+
+    def cancel_task(self, task: "asyncio.Task[Any]") -> None:
+        """Interrupts an async handler. Call it on the task's loop."""
+        if task.cancel():
+            self.may_ack_late = False
 
     def note_change(self) -> None:
         if notify := self.on_change:
@@ -181,6 +198,16 @@ class Delivery:
 
 
 current_delivery: ContextVar[Delivery | None] = ContextVar("current_delivery", default=None)
+
+
+def find_predecessor(message: bytes) -> str | None:
+    """Returns the ID of the calling handler's job, if a new message has the same deduplication ID."""
+    delivery = current_delivery.get()
+    if delivery is None or "dedupId" not in delivery.fields:
+        return None
+    if parse_response(message).get("dedupId") != delivery.fields["dedupId"]:
+        return None
+    return delivery.fields.get("originalId") or delivery.id
 
 
 def note_wait(topic: str) -> None:

@@ -41,19 +41,25 @@ class BaseTopic(Generic[Body, Result]):
         self._sender = sender
         self._codec = codec
 
-    async def _publish(self, messages: list[bytes], replies: list[Json] | None = None) -> list[Receipt]:
-        """Publishes messages, and adds the cluster's full reply for each to `replies`."""
-        with sending(self.name, messages) as traced:
-            return await self._send_batches(traced, [] if replies is None else replies)
+    async def _publish(
+        self, messages: list[bytes], replies: list[Json] | None = None, predecessor: str | None = None
+    ) -> list[Receipt]:
+        """Publishes messages, and adds the cluster's full reply for each to `replies`.
 
-    async def _send_batches(self, messages: list[bytes], replies: list[Json]) -> list[Receipt]:
+        The job with the ID `predecessor` does not make them duplicates.
+        """
+        path = topic_path(self.name, "messages") + (f"?predecessor={predecessor}" if predecessor else "")
+        with sending(self.name, messages) as traced:
+            return await self._send_batches(path, traced, [] if replies is None else replies)
+
+    async def _send_batches(self, path: str, messages: list[bytes], replies: list[Json]) -> list[Receipt]:
         receipts: list[Receipt] = []
         count_max = MESSAGES_PER_CALL_MAX
         while batch := messages[len(receipts) : len(receipts) + count_max]:
             count = count_fitting(batch, count_max)
             body = b'{"messages":%b}' % to_array(batch[:count])
             try:
-                response = await self._sender.request(topic_path(self.name, "messages"), body)
+                response = await self._sender.request(path, body)
             except RrmqError as error:
                 if (
                     error.code in ("too-many-copies", "body-too-large")

@@ -46,7 +46,7 @@ _IDENTIFIERS = ("key", "dedup_id")
 
 def parse_options(given: Mapping[str, Any]) -> Json:
     """Returns the options with their defaults. Raises `ValueError` if the cluster would refuse them."""
-    # Without this default, a failed task would drop every later task with its ID.
+    # Without this default, a dead letter would refuse every later call with its ID.
     declared: Json = {"dedup_until": "finished", **given} if given.get("dedup_id") is not None else {**given}
     try:
         samples = {name: name for name in _IDENTIFIERS if declared.get(name) is not None}

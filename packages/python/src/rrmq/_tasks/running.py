@@ -91,8 +91,8 @@ def cancel_on_interrupt(delivery: Delivery) -> None:
     """Makes an interruption of the job cancel the calling task."""
     task = asyncio.current_task()
     assert task is not None
-    delivery.on_interrupt = partial(post, task.get_loop(), task.cancel)
-    if delivery.is_interrupted:
+    delivery.on_interrupt = partial(post, task.get_loop(), partial(delivery.cancel_task, task))
+    if delivery.reveal_interruption():
         raise asyncio.CancelledError
 
 

@@ -19,6 +19,7 @@ from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
+from .._messages.delivery import find_predecessor
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._platform.process import can_start_loop, has_green_sockets
@@ -218,12 +219,16 @@ class BaseTask(TaskRef[P], Generic[P, R]):
     async def _create_topic(self, sender: Transport) -> None:
         await create_if_missing(sender, self._topic.name, encode_settings(TOPIC_DEFAULTS))
 
-    async def _publish(self, sender: Transport, message: bytes) -> Receipt:
+    def _publish(self, sender: Transport, message: bytes) -> Coroutine[Any, Any, Receipt]:
+        # Only the caller's context has the running job, and the coroutine may run on the background loop.
+        return self._send(sender, message, find_predecessor(message))
+
+    async def _send(self, sender: Transport, message: bytes, predecessor: str | None) -> Receipt:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
         self._check_not_replaced()
         topic: BaseTopic = BaseTopic(sender, sender, self._topic._codec)
         try:
-            return (await topic._publish([message]))[0]
+            return (await topic._publish([message], predecessor=predecessor))[0]
         except RrmqError as error:
             if error.code != "unknown-topic":
                 raise

@@ -62,6 +62,11 @@ export class Dedup implements Flushable {
     return until > at || (hasMessage ?? this.#messages.has(slot, sequence)) ? sequence : undefined;
   }
 
+  /** Returns whether the window of a dedup ID has yet to end. */
+  isInWindow(slot: number, id: string, at: number): boolean {
+    return (this.#get(dedupKeyOf(slot, id))?.until ?? 0) > at;
+  }
+
   /** Records the dedup ID of a newly published message. */
   remember(slot: number, { sequence, dedupId }: MessageMeta, until: number): void {
     if (dedupId === undefined) return;

@@ -2,6 +2,7 @@
 import { has } from '@rrmq/contract/features';
 import type { JobFields } from '../../message/job-fields.ts';
 import { headFieldsIn, jobFieldsIn } from '../../message/message-encoding.ts';
+import type { Message } from '../../message/message.ts';
 import type { MessageRun } from '../../store/message-run.ts';
 import type { QueueState } from '../queue-state.ts';
 import type { Topic } from '../topics/topic.ts';
@@ -46,6 +47,21 @@ export function findLiveJob(state: QueueState, topic: Topic, original: number): 
   return topicNumber === topic.number && sequence === original
     ? { original, run, job: fields.job }
     : undefined;
+}
+
+/** Returns the job that was published to a topic with the sequence `original`, if it is a dead letter of that topic. */
+export function findDeadJob(
+  state: QueueState,
+  topic: Topic,
+  original: number,
+): Message | undefined {
+  if (topic.dead.count === 0) return undefined;
+  const id = { topicNumber: topic.number, sequence: original };
+  const [current = original] = state.jobIndex.find(topic.slot, Term.id(id));
+  const message = topic.dead.find(current)?.message;
+  if (message === undefined) return undefined;
+  const { topicNumber, sequence } = identityOf(topic.number, message);
+  return topicNumber === topic.number && sequence === original ? message : undefined;
 }
 
 /** Returns the original sequence of a job that was redriven or moved back into its topic, and so still reserves its dedup ID. */

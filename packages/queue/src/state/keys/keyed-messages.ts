@@ -106,7 +106,10 @@ export class KeyedMessages {
     return this.#table.find(name);
   }
 
-  historyOf(name: string, { sequence, priority }: MessageMeta): DeliveryHistory {
+  historyOf(
+    name: string,
+    { sequence, priority }: Pick<MessageMeta, 'sequence' | 'priority'>,
+  ): DeliveryHistory {
     const entry = this.#table.find(name)?.messages.findUnpacked(sequence, priority);
     return entry?.history ?? NEVER_DELIVERED;
   }

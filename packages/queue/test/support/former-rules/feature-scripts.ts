@@ -25,6 +25,9 @@ export const FEATURE_SCRIPTS: readonly RuleScript[] = [
   withFeature('patternPaths', 'a pattern with a dot in a name'),
   withFeature('uniqueFanOut', 'a unique follow-up message for a subscriber without copies'),
   withFeature('countedCopies', 'the most copies that record a long source'),
+  withFeature('expiredAcks', 'acks after the leases have expired'),
+  withFeature('freedDedupIds', 'the dedup IDs of jobs that will never run'),
+  withFeature('successorJobs', 'a follow-up message with the dedup ID of its own job'),
   {
     name: 'a restore of a dropped result',
     version: FEATURES.droppedResults,

@@ -29,6 +29,68 @@ function ackWithHeldFollowUp(t: LogScript): void {
 
 export const MESSAGE_SCRIPTS: readonly RuleScript[] = [
   {
+    name: 'acks after the leases have expired',
+    version: 24,
+    play(t) {
+      t.create('t');
+      t.create('u', { lateAcks: true });
+      t.publish('plain', 'changed');
+      t.publishTo('u', ...['a', 'b', 'c'].map((text) => ({ text, key: 'k' })));
+      t.receive(2, { leaseMs: 1000 });
+      t.receive(3, { topic: 'u', leaseMs: 1000, sameKey: true });
+      t.pass(1000).advance();
+      t.run({ kind: 'change-message', topic: 't', topicNumber: 1, sequence: 2, priority: 9 });
+      for (const text of ['plain', 'changed']) t.ack(text);
+      t.receive(1, { topic: 'u' });
+      for (const text of ['a', 'c', 'b'])
+        t.settle({ action: 'ack', token: t.delivery(text).token }, 'u');
+    },
+  },
+  {
+    name: 'a late ack behind a revoked job of its key',
+    version: 24,
+    play(t) {
+      const unique = { text: 'a', key: 'k', dedupId: 'd', job: { dedupUntil: 'started' } } as const;
+      t.create('t', { lateAcks: true });
+      t.publish(unique, { text: 'b', key: 'k' });
+      t.receive(2, { leaseMs: 1000, sameKey: true, prefetch: true });
+      t.pass(1000).advance();
+      t.publish(unique);
+      t.ack('b');
+    },
+  },
+  {
+    name: 'the dedup IDs of jobs that will never run',
+    version: 24,
+    play(t) {
+      const message = { contentType: '', body: 'step' };
+      const steps = [{ name: 'step', topic: 't', after: [], runAnyway: false, message }];
+      const identity = { dedupId: 'flow' };
+      const flow = { kind: 'publish-flow', steps, retentionMs: 60_000, identity } as const;
+      t.create('t');
+      t.publish({ text: 'dead', dedupId: 'dead' }, { text: 'canceled', dedupId: 'canceled' });
+      t.receive();
+      t.reject('dead');
+      t.run({ kind: 'remove', topic: 't', topicNumber: 1, sequences: [2], state: 'all' });
+      t.publish({ text: 'again', dedupId: 'canceled' });
+      t.run(flow);
+      t.run({ kind: 'cancel-flow', flow: 1 });
+      t.run(flow);
+      t.pass(600_000).publish({ text: 'again', dedupId: 'dead' });
+    },
+  },
+  {
+    name: 'a follow-up message with the dedup ID of its own job',
+    version: 24,
+    play(t) {
+      t.create('t');
+      t.publish({ text: 'job', dedupId: 'd' });
+      t.receive();
+      const message = { contentType: '', body: 'next', dedupId: 'd' };
+      t.ack('job', { publish: [{ topic: 't', message }] });
+    },
+  },
+  {
     name: 'commands that the version does not know',
     version: 5,
     play(t) {

@@ -28,6 +28,7 @@ from ..._consuming.options import WorkerOptions
 from ..._consuming.sync_worker import Worker
 from ..._errors import RrmqError
 from ..._messages.codec import Message, TopicCodec
+from ..._messages.delivery import find_predecessor
 from ..._messages.validation import check_message
 from ..._platform.network import run_blocking
 from ..._sync import Topic
@@ -282,7 +283,10 @@ class Backend(BaseTaskBackend):
     ) -> AnyResult:
         """Publishes a call. If it has waited for a commit, this updates the result that its caller has."""
         replies: list[Json] = []
-        [receipt] = self._with_topic(call, lambda topic: run_blocking(topic._publish([encoded], replies)))
+        predecessor = find_predecessor(encoded)
+        [receipt] = self._with_topic(
+            call, lambda topic: run_blocking(topic._publish([encoded], replies, predecessor))
+        )
         published_at = replies[0].get("publishedAt")
         enqueued_at = parse_timestamp(published_at) if published_at else datetime.now(timezone.utc)
         options = message.options
