@@ -19,7 +19,7 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Only Linux list
 LEASE_SECONDS = 3
 
 
-def start(story: Story, function: str, *flags: str, lease: int = LEASE_SECONDS) -> None:
+def start(story: Story, function: str, *flags: str, lease: int = ENDLESS_SECONDS) -> None:
     story.cluster.api("PATCH", f"topics/{story.topic.name}", leaseMs=lease * 1000)
     story.start(f"hung_app:{function}", *flags)
 
@@ -69,7 +69,7 @@ def hang_beside_a_neighbor(story: Story, body: str = "convert") -> tuple[str, st
 
 
 def lets_a_neighbor_finish(story: Story, *, is_stopping: bool = False) -> None:
-    start(story, "start")
+    start(story, "start", lease=LEASE_SECONDS)
     id, neighbor, pid = hang_beside_a_neighbor(story)
     assert probe(story)[0] != pid
     if is_stopping:
@@ -84,7 +84,7 @@ def lets_a_neighbor_finish(story: Story, *, is_stopping: bool = False) -> None:
 
 
 def hurries_after_a_second_signal(story: Story) -> None:
-    start(story, "start", lease=ENDLESS_SECONDS)
+    start(story, "start")
     id, neighbor, _ = hang_beside_a_neighbor(story)
     story.process.send_signal(signal.SIGINT)
     story.process.terminate()
@@ -94,7 +94,7 @@ def hurries_after_a_second_signal(story: Story) -> None:
 
 
 def kills_during_a_stop(story: Story) -> None:
-    start(story, "start", lease=ENDLESS_SECONDS)
+    start(story, "start")
     id = story.enqueue("patient", "many")
     story.list_starts("shell", 4)
     story.process.terminate()
@@ -104,7 +104,7 @@ def kills_during_a_stop(story: Story) -> None:
 
 
 def counts_the_timeout_after_a_crash(story: Story) -> None:
-    start(story, "start", lease=ENDLESS_SECONDS)
+    start(story, "start")
     id, _, pid = hang_beside_a_neighbor(story)
     os.kill(pid, signal.SIGKILL)
     assert_timed_out(story, id)
@@ -124,7 +124,7 @@ def fails_a_handler_that_ends_late(story: Story) -> None:
 
 def releases_an_endless_neighbor(story: Story, body: str) -> None:
     story.shorten("NEIGHBOR_SECONDS_MAX", LEASE_SECONDS + 1)
-    start(story, "start")
+    start(story, "start", lease=LEASE_SECONDS if body == "freeze" else ENDLESS_SECONDS)
     id, neighbor, _ = hang_beside_a_neighbor(story, body)
     completed = story.wait_for(neighbor, "completed")
     assert (completed["failures"], completed["deliveries"]) == (0, 2)
@@ -166,13 +166,13 @@ def limits_a_hung_hook(story: Story) -> None:
     story.end()
 
 
-def keeps_the_jobs_of_a_native_call(story: Story, function: str, *flags: str) -> None:
+def keeps_the_jobs_of_a_native_call(story: Story, function: str) -> None:
     # The call starts before the ack of the first job has left, or while that job is running.
     calls: list[tuple[str, list[str]]] = [("neighbor", []), ("untimed", ["native"])]
     ids = [story.enqueue(task, *args) for task, args in calls]
     if function == "start_single":
         (story.folder / "neighbor-gate").touch()
-    start(story, function, *flags)
+    start(story, function, lease=LEASE_SECONDS)
     story.list_starts("native", 1)
     time.sleep(LEASE_SECONDS + 1)
     assert story.cluster.message(story.topic.name, ids[1])["state"] == "leased"
@@ -184,7 +184,7 @@ def keeps_the_jobs_of_a_native_call(story: Story, function: str, *flags: str) ->
 
 
 def outlasts_a_failed_extension(story: Story) -> None:
-    start(story, "start_unanswered")
+    start(story, "start_unanswered", lease=LEASE_SECONDS)
     assert story.wait_for(story.topic.publish(None).id, "completed")["deliveries"] == 1
     story.end()
 
