@@ -38,6 +38,8 @@ class Slots:
         self._controls = controls
         self._on_return = on_return
         self._available = threading.Condition(self.lock)
+        # The number of threads that wait for a job. Notifying none of them would cost time after every job.
+        self._blocked_count = 0
         self.prefetch_size = PrefetchSize()
 
     @property
@@ -68,9 +70,13 @@ class Slots:
 
     def take(self, *, block: bool) -> Delivery | None:
         controls = self._controls
-        while block and not (self.buffer and self.count_free() > 0) and not controls.is_stopping:
+        while not (controls.is_stopping or (self.buffer and self.count_free() > 0)):
+            if not block:
+                return None
+            self._blocked_count += 1
             self._available.wait()
-        if controls.is_stopping or not self.buffer or self.count_free() <= 0:
+            self._blocked_count -= 1
+        if controls.is_stopping:
             return None
         delivery = self.buffer.popleft()
         delivery.started_at = monotonic()
@@ -103,7 +109,7 @@ class Slots:
             self.prefetch_size.note_running(len(self.running), self._controls.concurrency, monotonic())
             self._on_return(delivery)
             delivery.note_change()
-        if self.buffer:
+        if self.buffer and self._blocked_count:
             self._available.notify(self.count_free())
 
     def shed(self, now: float, lease: float) -> list[Delivery]:

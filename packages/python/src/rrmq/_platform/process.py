@@ -6,8 +6,7 @@ import socket
 import sys
 import threading
 import traceback
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, suppress
 from typing import NoReturn
 
 
@@ -64,18 +63,23 @@ def exit_now(code: int) -> NoReturn:
     os._exit(code)
 
 
-@contextmanager
-def ending_forks() -> Iterator[None]:
-    """Ends a forked child that leaves the block, because only its parent can continue the job."""
-    pid = os.getpid()
-    try:
-        yield
-    except BaseException as error:
-        if os.getpid() == pid:
-            raise
+class _ForkGuard:
+    """It surrounds every handler, where a generator would cost a measurable share of a short job."""
+
+    def __enter__(self) -> None:
+        self._pid = os.getpid()
+
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        if os.getpid() == self._pid:
+            return
+        if error is None:
+            exit_now(0)
         if isinstance(error, SystemExit) and isinstance(error.code, int | None):
             exit_now(error.code or 0)
-        traceback.print_exc()
+        traceback.print_exception(error)
         exit_now(1)
-    if os.getpid() != pid:
-        exit_now(0)
+
+
+def ending_forks() -> AbstractContextManager[None]:
+    """Ends a forked child that leaves the block, because only its parent can continue the job."""
+    return _ForkGuard()
