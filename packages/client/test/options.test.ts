@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type * as sdk from '@rrmq/client';
 import { type RrmqClient, connect, defineTopic } from '@rrmq/client';
 import { OPTIONS } from '../src/common/option-names.ts';
-import { errorOf, until, useFixture } from './support/fixture.ts';
+import { errorOf, useFixture } from './support/fixture.ts';
 
 const fixture = useFixture();
 
@@ -60,6 +60,7 @@ const REFUSED: [keyof typeof calls, object, string][] = [
   ['connect', { prefix: 'staging' }, 'use a second server'],
   ['topic', { prefix: 'staging' }, 'use a second server'],
   ['defineTopic', { prefix: 'staging' }, 'use a second server'],
+  ['defineTopic', { settings: { maxFailure: 1 } }, 'Did you mean "maxFailures"?'],
   ['consume', { prefix: 'staging' }, 'use a second server'],
   ['consume', { autorun: false }, 'call consume() later'],
   ['publish', { dryRun: false }, 'does not support a dry run'],
@@ -241,6 +242,7 @@ interface OptionTypes {
   defineJob: sdk.JobDefinition;
   child: Parameters<sdk.Delivery['call']>[3] & object;
   updateJob: sdk.JobUpdate;
+  settings: object;
   ensureTopics: sdk.CallOptions;
   ensureCall: sdk.CallOptions;
   publish: sdk.PublishOptions;

@@ -115,6 +115,8 @@ export function defineTopic(
     throw invalidCall('invalid-parameter', 'Pass the schema as defineTopic(name, { schema }).');
   checkOptions('defineTopic()', options, OPTIONS.defineTopic);
   const { schema, result, jobs, settings = {} } = options;
+  // If the topic already exists, no request would ever show the cluster an unknown setting.
+  checkOptions('The settings object of defineTopic()', settings ?? {}, OPTIONS.settings);
   if (jobs !== undefined && (schema ?? result) !== undefined)
     throw invalidCall('invalid-parameter', 'With jobs, set schema and result for each job name.');
   if (jobs !== undefined) checkJobs(jobs);

@@ -121,7 +121,7 @@ it('a handler that fails on a bigint is told of the option', async () => {
   const [topic, checked] = [await createTopic(), await createTopic()];
   const options = { onError: () => undefined };
   await using _ = topic.consume(({ body }) => new Error(JSON.stringify(body)), options);
-  await using _checked = client
+  client
     .topic(checked.name, { schema: z.object({ id: z.number() }) })
     .consume(() => undefined, options);
   const readReason = async (target: Topic, body: unknown): Promise<string | undefined> => {
