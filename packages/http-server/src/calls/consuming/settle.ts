@@ -6,7 +6,7 @@ import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
-import { idText } from '../../selecting/job-lookup.ts';
+import { idText } from '../../json/job-ids.ts';
 import { checkLeases } from './check-leases.ts';
 import { settlementsOf } from './settlements.ts';
 
