@@ -130,7 +130,9 @@ describe('finding a job', () => {
     const topic = await create('documents', { retention });
     await using worker = topic.consume(async (job) => {
       await job.step('split', () => ({ pages: 2 }));
-      await job.step('scan', () => Promise.reject(new Error('no scanner'))).catch(() => undefined);
+      await job
+        .step('scan', () => Promise.reject(new Error('no scanner')), { maxFailures: 1 })
+        .catch(() => undefined);
       return job.waitForSignal('approved');
     });
     const { id } = await topic.publish(1, { dedupId: 'd1' });

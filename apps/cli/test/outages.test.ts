@@ -98,7 +98,7 @@ it('durable jobs are listed by what they wait for, and a retrying step can be ru
       if (job.body === 'unpaid') await job.step('charge', charge, policy);
       await job.waitForSignal('approved');
     },
-    { onError: () => undefined, strictSteps: true },
+    { onError: () => undefined },
   );
   await topic.publishMany([{ body: 'paid' }, { body: 'unpaid' }]);
   const hasCount = (filter: string, count: number) => async () =>

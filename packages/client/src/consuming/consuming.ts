@@ -103,11 +103,12 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
    * this long, the consumer's leases are no longer extended, so its jobs run again. Default: no limit.
    */
   readonly jobTimeoutMs?: number | undefined;
-  /** The retry policy of every durable step. A step's own policy overrides it field by field. Default: none. */
+  /** The retry policy of every durable step. A step's own policy overrides it field by field. Default: the job's own retries. */
   readonly stepPolicy?: StepPolicy | undefined;
   /**
-   * Whether an attempt fails, before any step function starts, if the handler does not repeat the job's recorded steps in
-   * their order. By default, the job continues and the difference is reported as a process warning.
+   * Whether a job waits for another worker, before any step function starts, if the handler does not repeat its recorded
+   * steps in their order. With `false`, steps are matched by name, a renamed step runs again, and each difference is
+   * reported as a process warning. Default: `true`, except for the jobs that have begun without strict steps.
    */
   readonly strictSteps?: boolean | undefined;
   /**
@@ -179,13 +180,13 @@ export function startHandlerConsumer<Body>(
     onDead,
     jobTimeoutMs,
     stepPolicy,
-    strictSteps = false,
+    strictSteps,
     drainMs = DRAIN_MS,
   } = options;
   for (const [name, hook] of Object.entries({ onCompleted, onFailed, onDead }))
     if (hook !== undefined && typeof hook !== 'function')
       throw invalidCall('invalid-parameter', `${name} must be a function.`);
-  if (typeof strictSteps !== 'boolean')
+  if (strictSteps !== undefined && typeof strictSteps !== 'boolean')
     throw invalidCall('invalid-parameter', 'strictSteps must be true or false.');
   const isEmbedded = isEmbeddedQueue(urls);
   const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;

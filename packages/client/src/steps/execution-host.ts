@@ -8,7 +8,8 @@ import type { Policy } from './step-policy.ts';
 /** How one run of a handler ends. */
 export type Ending =
   | { readonly kind: 'returned'; readonly value: unknown }
-  | { readonly kind: 'threw'; readonly error: unknown }
+  /** With `isConflict`, the job waits for a worker whose steps match, and no failure is counted. */
+  | { readonly kind: 'threw'; readonly error: unknown; readonly isConflict?: boolean }
   /** The job is released, so that another run continues it and no failure is counted. */
   | { readonly kind: 'handed-back'; readonly delayMs: number }
   /** The lease has run out, or the job was canceled. */
@@ -22,7 +23,8 @@ export type Interruption =
 /** The consumer's options for durable steps. */
 export interface DurableOptions {
   readonly policy: Policy | undefined;
-  readonly isStrict: boolean;
+  /** The option `strictSteps`. Without it, the job's steps decide. */
+  readonly isStrict: boolean | undefined;
   readonly idleMs: number;
   readonly drainMs: number;
   /** Whether a suspended run resumes its job before a short backoff ends. It cannot if a test moves the queue's clock. */
@@ -44,6 +46,8 @@ export interface ExecutionHost {
   readonly hasSteps: boolean;
   /** Set once the job has emitted a value. */
   readonly output: OutputWriter | undefined;
+  /** Returns the attempts and the backoff of the job, which a step without a policy takes. */
+  findJobPolicy(): Policy;
   /** Returns whether the calling code has the async context of this job's handler. */
   isInHandler(): boolean;
   isStopping(): boolean;

@@ -22,6 +22,8 @@ export class FailedRaces {
   readonly #recorder: StepRecorder;
   readonly #losers: RaceLosers;
   readonly #races = new Map<RaceFailure, FailedRace>();
+  /** The failures that a strict run has thrown while it could not record their races yet. */
+  readonly #thrown = new Set<RaceFailure>();
 
   constructor(recorder: StepRecorder, losers: RaceLosers) {
     this.#recorder = recorder;
@@ -30,13 +32,17 @@ export class FailedRaces {
 
   /** Adds a race whose failure is recorded, or is queued to be recorded. */
   add(call: StepCall, failure: RaceFailure): void {
-    this.#races.set(failure, { call, failure, callsBefore: Infinity, hasContinued: false });
+    const callsBefore = this.#thrown.delete(failure)
+      ? call.scope.calls.indexOf(call) + 1
+      : Infinity;
+    this.#races.set(failure, { call, failure, callsBefore, hasContinued: false });
   }
 
   /** Notes that the application is about to receive the error of a race. */
   noteThrown(failure: RaceFailure): void {
     const race = this.#races.get(failure);
-    if (race !== undefined) race.callsBefore = race.call.scope.calls.length;
+    if (race === undefined) this.#thrown.add(failure);
+    else race.callsBefore = race.call.scope.calls.length;
   }
 
   /** Closes the losers of the races that have thrown, because their scope has continued. */

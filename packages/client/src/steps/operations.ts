@@ -21,6 +21,7 @@ import type { JobStep, StepContext, StepPolicy, WaitForSignalOptions } from './s
 export interface RunOperation {
   readonly kind: 'run';
   readonly work: (context: StepContext) => unknown;
+  /** Without a policy, the step is retried like its job, and its function gets no argument. */
   readonly policy: Policy | undefined;
   /** Set if the step records the winner of `job.race`. Such a call is no reaction to a failure. */
   readonly race?: RaceDecision;

@@ -48,8 +48,10 @@ export async function race(
   const first = Promise.race(Array.from(branches.keys(), settle));
   const step = await run.findStep(name);
   const recorded = step && readWinner(step);
-  if (recorded !== undefined && !branches.has(recorded.key))
-    return refuse(describeMissingWinner(name, recorded));
+  if (recorded !== undefined && !branches.has(recorded.key)) {
+    const problem = `The job recorded ${JSON.stringify(recorded.key)} as the winner of the race ${JSON.stringify(name)}, but the race has no such branch.`;
+    return refuse(run.conflict(problem, 'Restore that branch until the older jobs have finished.'));
+  }
   let ending: Ending = recorded ?? (await first);
   const isLate = step === undefined && run.isBehind;
   // A job that has passed a native race has acted on the first listed of the ended branches.
@@ -78,10 +80,12 @@ export async function race(
     }));
   if (!winner.late) await record();
   else if (recorded !== undefined) void record();
-  // Strict steps would refuse the new step, but they keep the winner too.
-  else if (!run.options.isStrict) {
+  else {
     const json = JSON.stringify(winner);
-    await new Promise<void>((onStored, reject) => void record({ json, onStored }).catch(reject));
+    // A strict run records nothing until it has repeated its calls, and has no effect before that.
+    if (run.isStrict) void record({ json, onStored: () => undefined });
+    else
+      await new Promise<void>((onStored, reject) => void record({ json, onStored }).catch(reject));
   }
   if (failure === undefined) return { key, value: await branch };
   await Promise.allSettled([branch]);
@@ -102,9 +106,3 @@ function restoreFailure(branch: Promise<unknown>, error: RaceFailure['error']): 
   branch.catch((thrown: unknown) => (failure.thrown = thrown));
   return failure;
 }
-
-const describeMissingWinner = (name: string, { key }: Winner): Error =>
-  invalidCall(
-    'step-conflict',
-    `The job recorded ${JSON.stringify(key)} as the winner of the race ${JSON.stringify(name)}, but the race has no such branch. Restore that branch until the older jobs have finished.`,
-  );

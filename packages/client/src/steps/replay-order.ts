@@ -12,9 +12,6 @@ const PATIENCE_MS_MIN = 10;
 /** The most that the earlier run's timing adds to the patience. */
 const GAP_MS_MAX = 60_000;
 
-/** Each failure of the job doubles the patience, so that a slow run succeeds on a retry. This limits it to six minutes. */
-const DOUBLINGS_MAX = 7;
-
 /** What the order needs to know about a call. */
 export interface OrderedCall {
   readonly key: string;
@@ -24,6 +21,8 @@ export interface OrderedCall {
   readonly isPrompt: boolean;
   /** Whether the step was recorded before the call was made. */
   isOld: boolean;
+  /** Whether code without this guarded call has gone past it, so that the recorded calls follow its result. */
+  isOvertaken: boolean;
   /**
    * The call's place among the recorded ones. It is `unknown` if the call was first made while the run was behind. It becomes
    * `added` if the handler then waits for this call instead of making the missing ones.
@@ -75,7 +74,11 @@ const overtakes = (step: RecordedStep, other: RecordedStep): boolean =>
   (other.rank?.result !== undefined || (step.after ?? 0) < (other.order ?? Infinity));
 
 const isExpected = (step: RecordedStep): boolean =>
-  step.optional !== true && !isKept(step) && !isUndoneRace(step) && afterOf(step) < Infinity;
+  step.optional !== true &&
+  step.guarded === undefined &&
+  !isKept(step) &&
+  !isUndoneRace(step) &&
+  afterOf(step) < Infinity;
 
 /**
  * Makes a handler, or one attempt of a step function, receive its results in the same sequence as the earlier run. A
@@ -197,11 +200,11 @@ export class ReplayOrder {
   }
 
   /** Returns whether a call's result must be held back. */
-  holds({ place }: OrderedCall, step: RecordedStep): boolean {
+  holds({ place, isOvertaken }: OrderedCall, step: RecordedStep): boolean {
     // A removed step returns with a rollback, which drops the added steps, or because its branch was only slow.
     const wasSlow = step.difference === 'removed' && this.missing?.difference !== 'added';
     const isOptional = step.optional === true && !wasSlow && !this.#isLeftover(step);
-    const isFree = place === 'added' || (place === 'ordered' && isOptional);
+    const isFree = isOvertaken || place === 'added' || (place === 'ordered' && isOptional);
     return !isFree && this.#isEarly(this.turnOf(step));
   }
 
@@ -262,9 +265,9 @@ export class ReplayOrder {
   }
 
   /** Returns a time until which the `stalled` calls must wait for the missing ones. Ask again at that time. */
-  deadlineOf(stalled: readonly OrderedCall[], failures: number): number {
+  deadlineOf(stalled: readonly OrderedCall[], doublings: number): number {
     const sinceMs = (this.#stalledSinceMs ??= performance.now());
-    const factor = this.doubt ? 1 : 2 ** Math.min(failures, DOUBLINGS_MAX);
+    const factor = this.doubt ? 1 : 2 ** doublings;
     const earliestMs =
       sinceMs + Math.max(PATIENCE_MS / 2 ** this.#differences, PATIENCE_MS_MIN) * factor;
     // Most stalls end before this time, and a wide fan-out has many of them.

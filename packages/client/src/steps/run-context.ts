@@ -2,6 +2,7 @@ import type { ExecutionHost } from './execution-host.ts';
 import type { RunLifecycle } from './run-lifecycle.ts';
 import type { RunLink } from './run-link.ts';
 import type { StepCalls } from './step-calls.ts';
+import type { StepConflicts } from './step-conflicts.ts';
 import type { StepFailures } from './step-failures.ts';
 import type { StepRecorder } from './step-recorder.ts';
 import type { TurnScheduler } from './turn-scheduler.ts';
@@ -15,4 +16,5 @@ export interface RunContext {
   readonly recorder: StepRecorder;
   readonly link: RunLink;
   readonly failures: StepFailures;
+  readonly conflicts: StepConflicts;
 }

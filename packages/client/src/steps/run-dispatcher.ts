@@ -98,7 +98,7 @@ export class RunDispatcher {
     // follow.
     const untilMs = this.#recorder.hasWork
       ? Infinity
-      : this.#calls.differences.findDeadline(survey.stalled);
+      : this.#calls.differences.findDeadline(survey.stalled, this.#slot.wasEvicted);
     if (this.#turns.isDue(untilMs)) return false;
     if (this.#host.isStopping()) this.#lifecycle.handBack(0);
     else this.#slot.stall(survey);

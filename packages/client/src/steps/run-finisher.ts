@@ -8,9 +8,16 @@ import type { RunLink } from './run-link.ts';
 import type { RunOutput } from './run-output.ts';
 import type { Draining, Ended } from './run-state.ts';
 import type { Disposal, StepCalls, Survey } from './step-calls.ts';
+import type { StepConflicts } from './step-conflicts.ts';
 import type { StepFailures } from './step-failures.ts';
 import { BLOCKED_DELAY_MS, type StepRecorder } from './step-recorder.ts';
 import type { TurnScheduler } from './turn-scheduler.ts';
+
+/**
+ * How long a run with a conflict waits for its step functions, which the next run would repeat. The
+ * limit frees a function that needs a lock of the conflicting code.
+ */
+const CONFLICT_DRAIN_MS = 600_000;
 
 /** Ends a run. It records the remaining work, reports the outcome and settles the pending calls. */
 export class RunFinisher {
@@ -20,6 +27,7 @@ export class RunFinisher {
   readonly #lifecycle: RunLifecycle;
   readonly #recorder: StepRecorder;
   readonly #link: RunLink;
+  readonly #conflicts: StepConflicts;
   readonly #failures: StepFailures;
   readonly #dispatcher: RunDispatcher;
   readonly #children: OwnChildren;
@@ -37,6 +45,7 @@ export class RunFinisher {
     this.#lifecycle = run.lifecycle;
     this.#recorder = run.recorder;
     this.#link = run.link;
+    this.#conflicts = run.conflicts;
     this.#failures = run.failures;
     this.#dispatcher = dispatcher;
     this.#children = children;
@@ -53,6 +62,8 @@ export class RunFinisher {
     // A retry must not wait for a removed cleanup step, which `release` does not know.
     if (this.#link.journal !== undefined)
       this.#calls.differences.recordSequence(this.#link.journal);
+    if (this.#calls.root.order?.missing === undefined) this.#conflicts.resolve();
+    this.#failures.reopen(this.#calls.root, ending.error);
     this.#failures.release(this.#calls.root, ending.error);
     return this.#lifecycle.decide({
       kind: 'threw',
@@ -88,9 +99,12 @@ export class RunFinisher {
     // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has
     // its own timeout.
     const isTimed = ending.kind === 'threw' || ending.kind === 'lost';
-    const isOver = isTimed && this.#turns.isDue(sinceMs + this.#host.options.drainMs);
+    const isConflict = ending.kind === 'threw' && ending.isConflict === true;
+    const drainMs = Math.max(this.#host.options.drainMs, isConflict ? CONFLICT_DRAIN_MS : 0);
+    const isOver = isTimed && this.#turns.isDue(sinceMs + drainMs);
     const hasWork = ending.kind !== 'lost' && !isOver && this.#dispatcher.serve(journal, offered);
     if (ending.kind === 'handed-back') calls.differences.recordSequence(journal);
+    if (hasReturned && !isBehind) this.#conflicts.resolve();
     this.#link.send(journal);
     if (this.#link.isSending) return undefined;
     if (isBehind)
@@ -98,7 +112,10 @@ export class RunFinisher {
     if (hasReturned && hasWork) return survey.isBusy ? undefined : this.#turns.wake();
     if (hasReturned && this.#recorder.unsentTopics.size > 0) return this.#waitForUnsent(survey);
     const isWorking = !hasReturned && (hasWork || calls.listFinishing(survey).length > 0);
-    return isWorking && !isOver ? undefined : this.finish(ending);
+    if (isWorking && !isOver) return undefined;
+    if (!isConflict) return this.finish(ending);
+    const error = this.#conflicts.advance(journal, this.#link, ending.error);
+    return error === undefined ? undefined : this.finish({ kind: 'threw', error });
   }
 
   /** Ends the run, and lets the consumer settle the job. */

@@ -28,6 +28,11 @@ export class RunSlot {
     return this.#activityMs;
   }
 
+  /** Whether the consumer has had too many idle runs to keep this one without a slot. */
+  get wasEvicted(): boolean {
+    return this.#wasEvicted;
+  }
+
   noteActivity(): void {
     this.#activityMs = performance.now();
   }

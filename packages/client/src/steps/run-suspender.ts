@@ -9,6 +9,7 @@ import type { RunSlot } from './run-slot.ts';
 import type { Suspending, Suspension } from './run-state.ts';
 import { type StepCall, childOf } from './step-call.ts';
 import type { StepCalls, Survey } from './step-calls.ts';
+import type { StepConflicts } from './step-conflicts.ts';
 import { type StepJournal, resumeJob } from './step-journal.ts';
 import { BLOCKED_DELAY_MS, type StepRecorder } from './step-recorder.ts';
 import type { TurnScheduler } from './turn-scheduler.ts';
@@ -58,6 +59,7 @@ export class RunSuspender {
   readonly #lifecycle: RunLifecycle;
   readonly #recorder: StepRecorder;
   readonly #link: RunLink;
+  readonly #conflicts: StepConflicts;
   readonly #slot: RunSlot;
   readonly #children: OwnChildren;
   readonly #finisher: RunFinisher;
@@ -69,6 +71,7 @@ export class RunSuspender {
     this.#lifecycle = run.lifecycle;
     this.#recorder = run.recorder;
     this.#link = run.link;
+    this.#conflicts = run.conflicts;
     this.#slot = slot;
     this.#children = children;
     this.#finisher = finisher;
@@ -101,6 +104,7 @@ export class RunSuspender {
     for (const call of waiting) unsent.delete(childOf(call)?.topic ?? '');
     if (unsent.size > 0) return this.#lifecycle.handBack(BLOCKED_DELAY_MS);
     this.#calls.differences.recordSequence(journal);
+    this.#conflicts.resolve();
     const reported = this.#host.flushProgress();
     if (reported !== undefined) this.#link.start(() => reported);
     else if (this.#recorder.hasWork) this.#link.send(journal);

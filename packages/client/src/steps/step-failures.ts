@@ -1,8 +1,8 @@
 import { withCauses } from '../handlers/failure-text.ts';
-import { Reject, classNameOf, isExpected } from '../handlers/handler-errors.ts';
+import { Reject, classNameOf, isExpected, isSnooze } from '../handlers/handler-errors.ts';
 import { stringifyExact } from '../messages/exact-json.ts';
 import type { FailedRace, FailedRaces } from './failed-races.ts';
-import { type Scope, type StepCall, hasPolicy } from './step-call.ts';
+import type { Scope, StepCall } from './step-call.ts';
 import { type StepError, firstLineOf, recordChildError, restoreError } from './step-errors.ts';
 import type { LeasedJob, RecordedStep } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
@@ -14,9 +14,11 @@ const CAUSES_MAX = 100;
 interface Failure {
   readonly call: StepCall;
   readonly error: StepError;
-  /** What runs the step again if its error escapes: the job's next attempt, a redrive of the child, or an operator. */
-  readonly remedy: 'retry' | 'redrive-child' | 'redrive';
+  /** What runs the step again if its error escapes: a redrive of the child, or one of the job. */
+  readonly remedy: 'redrive-child' | 'redrive';
   readonly order: number;
+  /** Number of the step function's failed attempts. */
+  readonly attempt: number;
   /** Number of calls that the scope had made when it received the failure. */
   readonly callsBefore: number;
   /** Whether the failure is recorded as caught, or such an update is queued. */
@@ -24,7 +26,7 @@ interface Failure {
 }
 
 /**
- * Decides whether a failed step runs again. If its error escapes from the handler, it can. If the handler catches the error,
+ * Decides whether a failed step can run again. If its error escapes from the handler, a redrive runs it. If the handler catches the error,
  * every later run must get the same error, so that it takes the same branch. The SDK cannot see a `catch` block, so a
  * failure counts as caught once the scope that received it makes another call.
  */
@@ -36,7 +38,7 @@ export class StepFailures {
   readonly #received = new Map<unknown, Failure>();
   /** The failures after which their scope has made no call. */
   readonly #undecided = new Set<Failure>();
-  /** Whether the handler has received a failure that would fail the job's current attempt if it escaped. */
+  /** Whether the handler has received the failure of a step function in the job's current attempt. */
   isCleaningUp = false;
   /** Whether the handler's latest result is a failure that makes the job a dead letter if it escapes. */
   isLatestFatal = false;
@@ -50,21 +52,26 @@ export class StepFailures {
   /** Returns the error for a failed step. It is built from the record, so that every run gets the same error. */
   receive(call: StepCall, step: RecordedStep): Error {
     const { operation, scope, outcome } = call;
-    const { phase, order = 0, failedIn, error = recordChildError(step) } = step;
+    const {
+      phase,
+      order = 0,
+      failures: attempt = 1,
+      failedIn,
+      error = recordChildError(step),
+    } = step;
     const restored =
       (operation.kind === 'run' ? undefined : operation.toError?.(step, error)) ??
       restoreError(error);
-    const isFinal = phase === 'exhausted' || hasPolicy(call);
-    const remedy = operation.kind === 'call' ? 'redrive-child' : isFinal ? 'redrive' : 'retry';
+    const remedy = operation.kind === 'call' ? 'redrive-child' : 'redrive';
     const isCaught = phase === 'caught';
     const callsBefore = scope.calls.length;
-    const failure: Failure = { call, error, remedy, order, callsBefore, isCaught };
+    const failure: Failure = { call, error, remedy, order, attempt, callsBefore, isCaught };
     this.#received.set(restored, failure);
     if (!isCaught) this.#undecided.add(failure);
     if (scope.owner !== undefined) return restored;
     const isCurrent = failedIn?.id === this.#job.id && failedIn.attempt === this.#job.failures + 1;
-    this.isCleaningUp ||= remedy === 'retry' && (outcome !== undefined || isCurrent);
-    this.isLatestFatal = remedy !== 'retry';
+    this.isCleaningUp ||= remedy === 'redrive' && (outcome !== undefined || isCurrent);
+    this.isLatestFatal = true;
     return restored;
   }
 
@@ -80,7 +87,7 @@ export class StepFailures {
 
   /**
    * Provisionally records the failures that have not escaped so far as caught, so that a run after a crash or a suspension
-   * gets the same errors. `release` undoes this if the scope throws before its next call. A step with a retry policy needs
+   * gets the same errors. `release` undoes this if the scope throws before its next call. A step function needs
    * no such record, because its failure is already final.
    */
   markSurvived(): void {
@@ -88,7 +95,35 @@ export class StepFailures {
       if (failure.remedy !== 'redrive') this.#mark(failure, true);
   }
 
-  /** Lets the steps that caused an error run again, because the error has escaped from `scope`. */
+  /** Returns whether a step function has only passed on the final failure of one of its nested calls. */
+  isPassedOn(scope: Scope, error: unknown): boolean {
+    return (
+      !this.#isPostponement(error) &&
+      this.#listCauses(error).some(({ call }) => call.scope === scope)
+    );
+  }
+
+  /** Lets step functions run again if `scope` has answered their failures only with `Snooze` or `RetryLater`. */
+  reopen(scope: Scope, error: unknown): void {
+    if (!this.#isPostponement(error)) return;
+    const answered = [...this.#undecided].filter(({ call }) => call.scope === scope);
+    const nested = answered.flatMap((each) => this.#listCauses(thrownBy(each)));
+    for (const { call, remedy, isCaught, error: recorded, attempt } of new Set([
+      ...answered,
+      ...nested,
+    ])) {
+      if (remedy !== 'redrive' || isCaught) continue;
+      const members = `,"error":${stringifyExact(recorded)},"attempt":${attempt},"reopen":true`;
+      this.#recorder.add({ name: call.name, kind: call.kind, members, isBarrier: true });
+    }
+  }
+
+  /** Returns whether the application has asked for another try. A step's own last `RetryLater` does not count. */
+  #isPostponement(error: unknown): boolean {
+    return !this.#received.has(error) && (isSnooze(error) || classNameOf(error) === 'RetryLater');
+  }
+
+  /** Lets the children that caused an error run again, because the error has escaped from `scope`. */
   release(scope: Scope, error: unknown): void {
     const causes = this.#listCauses(error).filter(({ call }) => call.scope === scope);
     const repeated = causes.filter(({ remedy }) => remedy !== 'redrive');
@@ -127,11 +162,14 @@ export class StepFailures {
   toJobError(error: unknown): unknown {
     const direct = this.#received.get(error);
     const original = thrownBy(direct) ?? error;
-    const fatal = this.#listCauses(error).find(({ remedy }) => remedy !== 'retry');
+    const causes = this.#listCauses(error);
+    // An enclosing step that has failed at once has not run out of attempts.
+    const fatal = causes.find((each) => !this.#hasPassedOn(each));
     // A `RetryLater` or `Snooze` that the handler throws itself is obeyed. One from a step that has no attempts left is not.
     const isDecision = direct === undefined ? isExpected(error) : classNameOf(error) === 'Reject';
     if (fatal === undefined || isDecision) return original;
-    const { call, remedy, isCaught } = fatal;
+    const { call, remedy } = fatal;
+    const isCaught = fatal.isCaught || causes[0]?.isCaught === true;
     const summary = firstLineOf(fatal.error.message);
     if (remedy === 'redrive-child')
       return new Reject(`The child of ${call.key} failed: ${summary}`, { cause: error });
@@ -140,6 +178,12 @@ export class StepFailures {
       : '';
     const text = `Step ${JSON.stringify(call.name)} ran out of attempts: ${summary}${advice}`;
     return new Reject(text, { cause: original });
+  }
+
+  #hasPassedOn(failure: Failure): boolean {
+    const { operation, inner } = failure.call;
+    const hasPolicy = operation.kind === 'run' && operation.policy !== undefined;
+    return !hasPolicy && inner !== undefined && this.isPassedOn(inner, thrownBy(failure));
   }
 
   /** Returns the failures that an error is or wraps, including those that made an enclosing step fail. */

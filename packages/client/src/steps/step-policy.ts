@@ -47,6 +47,26 @@ export function parsePolicy(method: string, given: StepPolicy, base = DEFAULTS):
   return { maxFailures: limit, initialMs, maxMs, jitter, timeoutMs };
 }
 
+/** The retry settings of a topic, or those that a message overrides. */
+interface RetrySettings {
+  readonly maxFailures?: number | null | undefined;
+  readonly backoff?: StepPolicy['backoff'];
+}
+
+/** The default `maxFailures` of a topic. */
+const JOB_FAILURES = 10;
+
+/** Returns the policy that retries a step as the cluster would retry its job. */
+export function inheritPolicy(own: RetrySettings, topic: RetrySettings): Policy {
+  const { maxFailures: topicLimit = JOB_FAILURES } = topic;
+  const { maxFailures = topicLimit } = own;
+  const { initialMs: usualMs = DEFAULTS.initialMs, maxMs: capMs = MAX_MS } = topic.backoff ?? {};
+  const { initialMs = usualMs, jitter = topic.backoff?.jitter ?? 0 } = own.backoff ?? {};
+  const liftsCap = (own.backoff?.initialMs ?? -1) >= capMs;
+  const maxMs = own.backoff?.maxMs ?? (liftsCap ? DELAY_MS_MAX : capMs);
+  return { maxFailures: maxFailures ?? Infinity, initialMs, maxMs, jitter, timeoutMs: undefined };
+}
+
 /** Returns the delay before the next attempt, or `undefined` if the failure of attempt number `attempt` is final. */
 export function planRetry(policy: Policy, attempt: number, thrown: unknown): number | undefined {
   const { maxFailures, initialMs, jitter } = policy;

@@ -45,7 +45,7 @@ export interface WaitForSignalOptions<Payload = unknown> {
   readonly schema?: StandardSchema<unknown, Payload> | undefined;
 }
 
-/** How a step is retried before the handler sees its error. Each failed attempt goes to `onError`. */
+/** Replaces the attempts and the backoff that a step takes from its job. Each failed attempt goes to `onError`. */
 export interface StepPolicy {
   /** Number of failed attempts after which the error is final (1 to 1,000), or `null` for no limit. Default: 3. */
   readonly maxFailures?: number | null | undefined;

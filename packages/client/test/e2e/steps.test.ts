@@ -95,15 +95,18 @@ describe('the rules of durable steps', () => {
     expect(log).toEqual([seen, seen]);
   });
 
-  it('steps are matched by name, so a deploy can add and reorder them', async () => {
+  it('without strict steps, they are matched by name, so a deploy can add and reorder them', async () => {
     let names = ['a', 'b'];
-    await run(async (job) => {
-      const values: number[] = [];
-      for (const name of names) values.push(await job.step(name, () => log.push(name)));
-      names = ['new', 'b', 'a'];
-      await job.sleep('deploy', 1);
-      return values;
-    });
+    await run(
+      async (job) => {
+        const values: number[] = [];
+        for (const name of names) values.push(await job.step(name, () => log.push(name)));
+        names = ['new', 'b', 'a'];
+        await job.sleep('deploy', 1);
+        return values;
+      },
+      { strictSteps: false },
+    );
     expect(await result()).toEqual([3, 2, 1]);
   });
 
@@ -128,7 +131,7 @@ describe('the rules of durable steps', () => {
     const declined = Object.assign(new TypeError('declined'), { status: 402 });
     await run(async (job) => {
       await job
-        .step('charge', () => failOnce('charge', declined))
+        .step('charge', () => failOnce('charge', declined), { maxFailures: 1 })
         .catch((error: Error) => caught.push(error));
       await job.sleep('pause', 1);
     });
@@ -141,10 +144,10 @@ describe('the rules of durable steps', () => {
         Reflect.get(each, 'status') as unknown,
       ]),
     ).toEqual([shape, shape]);
-    expect([log, errors]).toEqual([['charge'], []]);
+    expect([log, errors]).toEqual([['charge'], [declined]]);
   });
 
-  it('an uncaught failure runs only that step again, even after a cleanup step', async () => {
+  it('a failure runs only that step again, before the handler sees it', async () => {
     await run(async (job) => {
       try {
         return await Promise.all([
@@ -157,7 +160,7 @@ describe('the rules of durable steps', () => {
       }
     });
     expect(await result()).toEqual([1, 'b']);
-    expect(log).toEqual(['a', 'b', 'cleanup', 'b']);
+    expect(log).toEqual(['a', 'b', 'b']);
   });
 
   it('an early signal is kept, the first one wins, and a late one is refused', async () => {
@@ -226,7 +229,10 @@ describe('the rules of durable steps', () => {
 
   it('a new step resets the failure count', async () => {
     await run(async (job) => {
-      for (const name of ['a', 'b', 'c']) await job.step(name, () => failOnce(name));
+      for (const name of ['a', 'b', 'c']) {
+        await job.step(name, () => name);
+        failOnce(name);
+      }
       return 'done';
     });
     expect([await result(), errors.length]).toEqual(['done', 3]);
@@ -343,7 +349,7 @@ describe('a durable job', () => {
 
   it.each([
     ['Snooze', new Snooze(DAY), { state: 'delayed', failures: 0 }],
-    ['RetryLater', new RetryLater(DAY), { state: 'delayed', failures: 1 }],
+    ['RetryLater', new RetryLater(DAY), { state: 'waiting', failures: 0 }],
     ['Reject', new Reject('no'), { state: 'dead', death: { reason: 'rejected' } }],
   ])('honors %s inside a step', async (_name, error, expected) => {
     await run((job) => job.step('a', () => failOnce('a', error)));
@@ -355,7 +361,7 @@ describe('a durable job', () => {
     ['subtract Date.now()', (job) => job.sleep('a', Date.now())],
     ['"missing"', (job) => job.call('a', 'missing', 1)],
     ['outside the step', (job) => job.step('a', () => job.publish(topic, 1))],
-    ['another name', (job) => (job.deliveries === 1 ? job.sleep('a', 1) : job.step('a', () => 1))],
+    ['{ removed: true }', (job) => job.guard('a', { before: 'b', removed: true })],
     [
       '2000',
       (job) => Promise.all(Array.from({ length: 2001 }, (_, n) => job.step(`s${n}`, () => n))),
@@ -401,6 +407,55 @@ describe('a durable job', () => {
       '[1,0]',
       '[2,0]',
     ]);
+  });
+});
+
+describe('a job whose steps a deploy has changed', () => {
+  let name: string;
+  const handler: Handler<unknown> = async (job) => {
+    await job.step(name, () => log.push(name));
+    return job.waitForSignal('paid');
+  };
+  const isWaiting = (conflicts: number): Promise<true> =>
+    until('a conflict', async () => {
+      const { state } = await topic.message(JOB);
+      return state === 'waiting' && errors.length === conflicts;
+    });
+
+  async function deploy(before: HandleOptions, after: HandleOptions): Promise<void> {
+    name = 'charge';
+    await (await run(handler, before))[Symbol.asyncDispose]();
+    name = 'charge-card';
+    await topic.signal(JOB, 'paid', 'done');
+    topic.consume(handler, { onError, ...after });
+  }
+
+  it('is listed as a problem, dies after a day, and continues after a redrive', async () => {
+    await deploy({}, {});
+    await isWaiting(1);
+    const { id } = await topic.message(JOB);
+    await client.topics.pause(topic, { only: 'receiving' });
+    await advance(DAY);
+    const problem = await until('the problem', async () => {
+      await advance(31_000);
+      return (await client.problems()).problems.find(({ kind }) => kind === 'jobs-failing');
+    });
+    expect(problem).toMatchObject({
+      messageId: id,
+      error: expect.stringContaining('instead of the recorded step "charge"'),
+      advice: expect.stringContaining('job.guard()'),
+    });
+    expect(await topic.message(JOB)).toMatchObject({ failures: 0 });
+    await client.topics.resume(topic);
+    await expect(result()).rejects.toThrow('waited 24 hours');
+    name = 'charge';
+    await topic.deadLetters.redrive();
+    expect([await topic.waitFor(id), log]).toEqual(['done', ['charge']]);
+  });
+
+  it('keeps the matching with which it has begun', async () => {
+    await deploy({ strictSteps: false }, {});
+    expect([await result(), log]).toEqual(['done', ['charge', 'charge-card']]);
   });
 });
 

@@ -116,8 +116,8 @@ type Value =
   | { readonly value: unknown }
   /** Returns how often an effect has run. */
   | { readonly runs: string }
-  /** Returns whether `topic.steps` shows that the job has called this step. */
-  | { readonly hasCalled: string }
+  /** Calls `job.guard`, and returns whether the job makes the call of this name. */
+  | { readonly guard: string; readonly before?: string | string[]; readonly removed?: true }
   /** `error` describes the caught error and its causes, as in `Outage:E_OUTER < Outage:E_INNER`. `result` is for `onCompleted`. */
   | { readonly read: 'attempt' | 'stepAttempt' | 'isLastAttempt' | 'error' | 'result' | 'usage' }
   | { readonly read: 'customer' }

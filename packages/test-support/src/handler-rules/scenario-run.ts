@@ -277,6 +277,11 @@ export class ScenarioRun {
       const count = async () => (await topics.get(this.#topic(action.untilDead))).stats.dead;
       return until('the jobs are dead', async () => (await count()) === action.count);
     }
+    if ('untilConflicts' in action)
+      return until(
+        'the job has its conflicts',
+        async () => (await this.#countConflicts()) >= action.untilConflicts,
+      );
     if ('untilLeaseHours' in action)
       return until(
         'the lease changes',
@@ -346,6 +351,12 @@ export class ScenarioRun {
   async #readLeaseHours(job?: string): Promise<number> {
     const { topic, id } = this.#job(job);
     return countHoursUntil((await topic.message(id)).until);
+  }
+
+  async #countConflicts(): Promise<number> {
+    const { topic, id } = this.#job();
+    const steps = (await topic.steps(id)).filter(({ name }) => name.startsWith('rrmq:conflict:'));
+    return steps.reduce((sum, { failures = 0 }) => sum + failures, 0);
   }
 
   #count(effect: string): number {

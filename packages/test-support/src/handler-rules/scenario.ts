@@ -187,6 +187,8 @@ const action = z.union([
   z.strictObject({ untilOutput: name }),
   /** Waits until a topic has this many dead letters. */
   z.strictObject({ untilDead: name, count: z.number() }),
+  /** Waits until the first job has had this many runs whose calls did not match its steps. */
+  z.strictObject({ untilConflicts: z.number() }),
   z.strictObject({ untilLeaseHours: z.number() }),
   /** Gives a wrong effect time to happen. No correct outcome may depend on this wait. */
   z.strictObject({ allowMs: z.number() }),

@@ -32,6 +32,7 @@ import {
   sleepOperation,
 } from '../../steps/operations.ts';
 import { type RaceOptions, type RaceResult, race } from '../../steps/race.ts';
+import type { GuardOptions } from '../../steps/step-guards.ts';
 import type {
   Recorded,
   ResultOf,
@@ -192,7 +193,8 @@ export class Delivery<Body = unknown, Result = unknown> {
   /**
    * Whether one more failure makes the message a dead letter. The value is `undefined` if the node did not report the
    * topic's `maxFailures`, which `Topic.receive` requests only with the `ahead` option. A new durable step resets the
-   * failure count and can make the value `false`, but only until the handler has read it as `true`.
+   * failure count and can make the value `false`, but only until the handler has read it as `true`. In a step
+   * function, the value says whether this is the step's last attempt.
    */
   get isLastAttempt(): boolean | undefined {
     return this.#record.revealLastAttempt();
@@ -214,12 +216,12 @@ export class Delivery<Body = unknown, Result = unknown> {
   /**
    * Runs `work` and records its result, a JSON value of at most 1 MiB. When the job is retried or resumed, the call
    * returns the recorded result without running `work`. The name must be unique within the job.
+   *
+   * A failed function is retried with the job's `maxFailures` and `backoff` before the handler sees its error. That error
+   * is final. If it escapes the handler, the job becomes a dead letter without another attempt.
    */
   step<Value>(name: string, work: () => Value): Promise<Recorded<Awaited<Value>>>;
-  /**
-   * Runs `work` like a step without a policy, but retries it according to `policy` before the handler sees its error.
-   * That error is final. If it escapes the handler, the job becomes a dead letter without another attempt.
-   */
+  /** Runs `work` like a step without a policy, but retries it according to `policy`, and passes it a context. */
   step<Value>(
     name: string,
     work: (context: StepContext) => Value,
@@ -311,6 +313,20 @@ export class Delivery<Body = unknown, Result = unknown> {
     // Like a step, a race can fail before the handler awaits it.
     raced.catch(() => undefined);
     return raced;
+  }
+
+  /**
+   * Returns whether this job makes the call `name`, which a deploy adds or removes. Old and new workers can then
+   * continue each other's jobs, also after a rollback.
+   *
+   * ```js
+   * if (await job.guard('check', { before: 'paid' })) await job.step('check', check);
+   * if (await job.guard('notify', { removed: true })) await job.step('notify', notify);
+   * ```
+   */
+  guard(name: string, options: GuardOptions = {}): Promise<boolean> {
+    const execution = this.#record.check(() => this.#record.requireExecution());
+    return execution.guard(name, options) as Promise<boolean>;
   }
 
   #addStep<Value>(

@@ -567,7 +567,8 @@ export class Prefetcher<Body> {
     const { extender } = this.leases;
     this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
     const bytesEach = Math.ceil(countBytes(reply) / messages.length);
-    const origin = { settler: this.leases, maxFailures, maxCrashes, retains, bytesEach };
+    const { backoff } = received;
+    const origin = { settler: this.leases, maxFailures, maxCrashes, backoff, retains, bytesEach };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();

@@ -145,6 +145,10 @@ class RunHost implements ExecutionHost {
     return this.#record.output;
   }
 
+  findJobPolicy(): ReturnType<ExecutionHost['findJobPolicy']> {
+    return this.#record.retryPolicy;
+  }
+
   isInHandler(): boolean {
     return this.#control.isInHandler();
   }

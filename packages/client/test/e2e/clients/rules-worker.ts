@@ -382,11 +382,7 @@ function run(op: Program, scope: Scope): unknown {
   if ('followUp' in op) return job().publish(`${worker.prefix}child`, op.followUp);
   if ('publishAndWait' in op)
     return client.topic(`${worker.prefix}child`).publishAndWait(op.publishAndWait);
-  if ('hasCalled' in op)
-    return client
-      .topic(`${worker.prefix}main`)
-      .steps(job().id)
-      .then((steps) => steps.some(({ name, phase }) => name === op.hasCalled && phase !== 'kept'));
+  if ('guard' in op) return job().guard(op.guard, { before: op.before, removed: op.removed });
   if ('value' in op) return structuredClone(op.value);
   if ('text' in op) return 'x'.repeat(op.text);
   if ('lengthOf' in op) return start(op.lengthOf).then((text) => (text as string).length);

@@ -45,6 +45,7 @@ export interface Disturbance {
 interface Surroundings {
   readonly disturbances: readonly Disturbance[];
   readonly drainMs: number;
+  readonly isStrict: boolean;
   /** Returns whether a run may see results in another order, as long as it does not act on them. */
   mayGiveUp(): boolean;
   /** Returns whether a changed branch is within the documented limits of native races, and counts it if so. */
@@ -148,7 +149,7 @@ export class Oracle {
   readonly activities = new Map<string, Activity>();
   /** Until when a result may have to wait for ordinary work, or for code that a deploy has changed. */
   excusedUntilMs = 0;
-  /** Whether an error has escaped, so that a later attempt may take another branch. */
+  /** Whether a redrive or an excused change has let a later run take another branch. */
   hasRetried = false;
   readonly #world: Surroundings;
   readonly #facts = new Map<string, string>();
@@ -257,7 +258,6 @@ export class Oracle {
     const { results } = this.#find(execution.name);
     if ((isFinal || !isFailure(outcome)) && !results.has(outcome))
       results.set(outcome, execution.endedMs);
-    if (isFailure(outcome)) this.#release(execution.run, execution.name, outcome);
   }
 
   end(run: Run, outcome: string): void {
@@ -275,7 +275,6 @@ export class Oracle {
 
   #fail(run: Run): void {
     this.#verify(run, run.seen.length);
-    this.#release(run, undefined, run.outcome ?? '');
   }
 
   /** Gives new attempts to the failed steps and children, unless the handler has done something about their failure. */
@@ -283,7 +282,7 @@ export class Oracle {
     const reopened = [...this.#facts].filter(([name, value]) => {
       const { kind, isHandled } = this.activities.get(name) ?? {};
       // One redrive resumes all the children that the job died of, and the oracle does not know which those are.
-      return isFailure(value) && (kind === 'child' || (kind === 'policy' && isHandled !== true));
+      return isFailure(value) && (kind === 'child' || (kind !== undefined && isHandled !== true));
     });
     this.#forget(reopened.map(([name]) => name));
     for (const activity of this.activities.values()) {
@@ -341,21 +340,6 @@ export class Oracle {
     }
   }
 
-  /**
-   * Notes that an error has escaped from a handler, or from the step `within`. Its steps without a policy may then run
-   * again if they caused the error, or if nothing has followed their failure.
-   */
-  #release(run: Run, within: string | undefined, error: string): void {
-    // The oracle does not know the parts of an `AggregateError`.
-    const isCause = (value: string): boolean => value === error || error === 'threw AggregateError';
-    const index = run.seen.findIndex(([name, value]) => {
-      const activity = this.activities.get(name);
-      const isCandidate = activity?.kind === 'plain' && activity.within === within;
-      return isCandidate && isFailure(value) && (isCause(value) || !activity.isHandled);
-    });
-    if (index >= 0) this.#forget(run.seen.slice(index).map(([name]) => name));
-  }
-
   /** Forgets facts, and all that followed the first of them, because a call that runs again ends at another time. */
   #forget(names: readonly string[]): void {
     const facts = [...this.#facts.keys()];
@@ -368,7 +352,7 @@ export class Oracle {
 
   #mayRepeat({ name, kind }: Activity, earlier: Execution, attempt: number): boolean {
     const { run, startedMs, endedMs, outcome } = earlier;
-    // The failure of a step without a policy is final only when the handler has acted on it.
+    // A function without a policy is not told its attempt, so only a failure that a run has acted on is known to be final.
     if (kind === 'plain' && isFailure(outcome)) return !this.#facts.has(name);
     const isDelivered = this.runs.some(({ seen }) =>
       seen.some((each) => each[0] === name && !isFailure(each[1])),
@@ -378,9 +362,11 @@ export class Oracle {
     const faults = this.#world.disturbances.filter(
       (each) => each.untilMs >= startedMs && (each.worker ?? run.worker) === run.worker,
     );
-    if (run.wasRefused || faults.some(({ isFatal }) => isFatal)) return true;
-    // A run that has given up on a recorded result may hand its job back, which cuts off the enclosing function.
-    if (isOuterStep(name) && outcome === undefined && this.#world.mayGiveUp()) return true;
+    const { isStrict } = this.#world;
+    if ((run.wasRefused && !isStrict) || faults.some(({ isFatal }) => isFatal)) return true;
+    // A conflict among nested calls, or a run that has given up on a recorded result, cuts off the enclosing function.
+    const isCutOff = isStrict ? run.wasRefused : outcome === undefined && this.#world.mayGiveUp();
+    if (isOuterStep(name) && isCutOff) return true;
     // A run that is ending waits for a function, unless the function itself has to wait or the cluster is unavailable.
     const hasThrown = isFailure(run.outcome);
     const isEnding = hasThrown || faults.some((each) => each.kind === 'stop');

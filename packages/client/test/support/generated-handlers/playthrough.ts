@@ -13,6 +13,7 @@ import {
   LEASE_MS,
   type Scenario,
   type Situation,
+  countAttempts,
   hasClusterFaults,
 } from './scenario.ts';
 import {
@@ -127,14 +128,9 @@ class Playthrough implements TrialHost {
 
   async run(): Promise<Report> {
     const { scenario } = this;
-    const { change, strictSteps, isSlow } = scenario;
-    // Each attempt of a job with refused steps waits twice as long, and the idle polls of that time are costly.
-    const mayBeRefused =
-      change === 'renames' || change === 'reorders' || (change !== undefined && strictSteps);
-    const attempts = (isSlow ? scenario.staysSlow : mayBeRefused) ? 5 : 8;
     const settings = {
       leaseMs: scenario.leaseMs,
-      maxFailures: scenario.hasOneAttempt ? 1 : attempts,
+      maxFailures: countAttempts(scenario),
       backoff: { initialMs: 100, maxMs: 100 },
       retention: { maxMessages: 100 },
     };
@@ -254,13 +250,17 @@ class Playthrough implements TrialHost {
     const isIdle = performance.now() - Math.max(trial.activeUntilMs, trial.checkedMs) > LEASE_MS;
     const isStalled = performance.now() - activeMs > STALL_MS || oracle.runs.length > RUNS_MAX;
     const hasEnded = oracle.runs.at(-1)?.outcome !== undefined;
-    if (job === undefined || !(hasEnded || isIdle || isStalled)) return;
+    if (job === undefined || !(hasEnded || isIdle || isStalled || trial.needsOtherCode)) return;
     trial.checkedMs = performance.now();
     const { state, result, death, history } = await job.topic.message(job.id);
     trial.checkHistory(history);
     if (state === 'completed') await trial.checkCompleted(result);
     else if (state === 'dead') trial.checkDead(JSON.stringify(death), history);
-    else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
+    else if (trial.needsOtherCode) {
+      trial.abandon();
+      // The job would otherwise keep taking the permits of a shared limiter.
+      return void (await job.topic.cancel(job.id));
+    } else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
     if (state === 'completed' || this.scenario.redrive === undefined || redriven.has(trial)) {
       trial.isFinished = true;
       return undefined;
@@ -342,7 +342,7 @@ class Playthrough implements TrialHost {
         .topic<number>(name)
         .consume((job) => this.#trials[job.body]?.handle(job, worker), {
           ...this.scenario.options,
-          strictSteps: this.scenario.strictSteps,
+          ...(!this.scenario.strictSteps && { strictSteps: false }),
           ...QUIET,
           onError: (error, job) => this.#trials[job.body]?.onError(error, job),
         });

@@ -56,6 +56,7 @@ export interface Scenario {
   readonly workers: number;
   readonly leaseMs: number;
   readonly options: Readonly<Record<'concurrency' | 'idleMs' | 'drainMs', number>>;
+  /** Whether the workers have the default matching, and not `strictSteps: false`. */
   readonly strictSteps: boolean;
   /** Whether the first failure of a job makes it a dead letter. */
   readonly hasOneAttempt: boolean;
@@ -87,6 +88,13 @@ export const LEASE_MS = 5000;
 /** A job that has to wait for the end of this lease counts as stalled. */
 const LONG_LEASE_MS = 900_000;
 
+/** Returns the `maxFailures` of the jobs, which also applies to their steps without a policy. */
+export function countAttempts({ change, isSlow, staysSlow, hasOneAttempt }: Scenario): number {
+  if (hasOneAttempt) return 1;
+  // Each attempt of a job with refused steps waits twice as long, and the idle polls of that time are costly.
+  return (isSlow ? staysSlow : change === 'renames' || change === 'reorders') ? 5 : 8;
+}
+
 export const hasClusterFaults = (seed: number): boolean => seed % 10 === 2;
 
 /** Replaces some or all of the faults of a scenario with faults of the cluster. */
@@ -108,7 +116,7 @@ function troubleCluster(scenario: Scenario): Scenario {
   return { ...scenario, faults, leaseMs: hasLongLease ? LONG_LEASE_MS : LEASE_MS };
 }
 
-/** The seeds that have found bugs lie in this range. They get no `job.race`, single attempt or lasting slowness, which would hide those bugs. */
+/** The seeds that have found bugs lie in this range. They get no `job.race`, single attempt or lasting slowness, and rarely strict steps, which would hide those bugs. */
 const KEPT_SEEDS = { min: 20_000, max: 2_000_000 };
 
 /** Returns the scenario for a seed. Each has only a few unusual features, so that one failure does not hide another. */
@@ -159,12 +167,12 @@ export function generateScenario(seed: number): Scenario {
     workers,
     leaseMs: LEASE_MS,
     options,
-    strictSteps: random.chance(racesOften ? 0.3 : 0.15),
     change,
     sharedLimiter,
     isSlow,
     staysSlow: mayHave(0.5),
     hasOneAttempt: mayHave(0.15),
+    strictSteps: random.chance(racesOften ? 0.3 : 0.15) || mayHave(0.75),
     redrive,
   };
   return hasClusterFaults(seed) ? troubleCluster(scenario) : scenario;

@@ -25,9 +25,10 @@ import {
   hasRace,
   hasRecordedRace,
   isConcurrent,
+  isOuterStep,
 } from './program.ts';
 import { Random } from './random.ts';
-import type { Scenario, Situation } from './scenario.ts';
+import { type Scenario, type Situation, countAttempts } from './scenario.ts';
 import { PAYLOAD_SCHEMA, Sender, listEarlySignals } from './signals.ts';
 
 export interface Violation {
@@ -40,6 +41,13 @@ export interface Violation {
 }
 
 export type Tally =
+  | 'have the default settings'
+  | 'have the default settings and slow work'
+  | 'have the default settings and a limiter'
+  | 'have the default settings and parallel steps'
+  | 'have a conflict without changed steps'
+  | 'have more than three conflicts without changed steps'
+  | 'wait for other code after a deploy'
   | 'have a native race'
   | 'have a native race, and meet a deploy or slow work without strict steps'
   | 'use job.race'
@@ -78,6 +86,9 @@ export interface TrialHost {
   /** Called when a handler has returned or thrown. */
   onEnd(): void;
 }
+
+/** The allowance after this many conflicts is several times the slowest work. */
+const CONFLICTS_MAX = 10;
 
 /** The timeout of a signal that arrives in time. */
 const DAY_MS = 86_400_000;
@@ -140,6 +151,7 @@ export class Trial {
   /** Until when ordinary work runs. */
   #workingUntilMs = 0;
   #throws = 0;
+  #conflicts = 0;
   /** The message with which the engine has last refused a run. */
   #refusal = '';
   /** The winner that each `job.race` has returned. */
@@ -150,6 +162,7 @@ export class Trial {
     this.oracle = new Oracle({
       disturbances: host.disturbances,
       drainMs: host.scenario.options.drainMs,
+      isStrict: host.scenario.strictSteps,
       mayGiveUp: () => this.#mayGiveUp,
       excusesBranch: () => this.#excuseBranch(),
       durationOf: (name) => this.#durationOf(name),
@@ -157,6 +170,14 @@ export class Trial {
     });
     if (hasNativeRace(program.body)) this.tallies.add('have a native race');
     if (hasRecordedRace(program.body)) this.tallies.add('use job.race');
+    if (host.scenario.strictSteps) {
+      const text = JSON.stringify(program.body);
+      this.tallies.add('have the default settings');
+      if (/"limit":|"sharedLimiter":/.test(text))
+        this.tallies.add('have the default settings and a limiter');
+      if (isConcurrent(program.body))
+        this.tallies.add('have the default settings and parallel steps');
+    }
     this.#sender = new Sender({
       seed: program.seed,
       signal: async (name, payload, options) =>
@@ -237,6 +258,16 @@ export class Trial {
     return `${name}-result`;
   }
 
+  /** Whether the job keeps waiting for the code from before a deploy, as it should. */
+  get needsOtherCode(): boolean {
+    return this.#hasChangedSteps && this.#conflicts >= 2;
+  }
+
+  abandon(): void {
+    this.tallies.add('wait for other code after a deploy');
+    this.isFinished = true;
+  }
+
   /** Ends all failures, so that a redrive can succeed. */
   repair(): void {
     this.#log('is redriven');
@@ -281,24 +312,35 @@ export class Trial {
       // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
       scenario.sharedLimiter === 'around' ||
       (this.#wasSlow && hasNoCure) ||
-      (hasChanged && (isChanged || isDoubtful || scenario.strictSteps || scenario.hasOneAttempt));
-    const mayBeRefused = scenario.strictSteps || isConcurrent(body);
+      (hasChanged && (isChanged || isDoubtful || scenario.hasOneAttempt));
+    const mayBeRefused = !scenario.strictSteps && isConcurrent(body);
     if (!isExplained || !mayBeRefused || !this.oracle.runs.some(({ wasRefused }) => wasRefused))
       this.report(
         'ends wrongly',
         `The job is a dead letter, but its last run did not throw. ${death} ${this.#refusal}`,
       );
-    else if (!scenario.strictSteps)
+    else
       this.tallies.add(
         `die of changed steps or slow work, ${hasRace(body) ? 'with a race and without' : 'without a race or'} strict steps`,
       );
   }
 
-  /** Notes that the engine has failed an attempt because its calls did not match the recorded ones. */
+  /** Notes that the engine has ended a run because its calls did not match the recorded ones. */
   onError(error: unknown, { signal }: Delivery<number>): void {
     const run = this.oracle.runs.find((each) => each.signal === signal);
-    if (run !== undefined && error instanceof RrmqError && error.code === 'step-conflict')
-      [run.wasRefused, this.#refusal] = [true, error.message];
+    if (run === undefined || !(error instanceof RrmqError) || error.code !== 'step-conflict')
+      return;
+    [run.wasRefused, this.#refusal] = [true, error.message];
+    if (!this.#host.scenario.strictSteps) return;
+    this.#conflicts++;
+    this.activeUntilMs = Math.max(this.activeUntilMs, performance.now());
+    this.#log(`has conflict ${this.#conflicts}. ${error.message.split('. ', 1).join('')}`);
+    if (this.#hasChangedSteps) return;
+    this.tallies.add('have a conflict without changed steps');
+    if (this.#conflicts > 3)
+      this.tallies.add('have more than three conflicts without changed steps');
+    if (this.#conflicts > CONFLICTS_MAX)
+      this.report('stalls', 'Its unchanged handler keeps conflicting.');
   }
 
   /** Checks that only a deploy or slow work causes a warning about changed steps. */
@@ -342,6 +384,11 @@ export class Trial {
       if (holder === worker) this.report('leaks a resource', `Run ${run.number} still holds it.`);
   }
 
+  get #hasChangedSteps(): boolean {
+    const isDeployed = this.#host.situations.has('a deploy');
+    return isDeployed && JSON.stringify(this.program.body).includes('"kind":"change"');
+  }
+
   /** Whether ordinary work may have outlasted the engine's patience. An outage delays `job.progress`. */
   get #wasSlow(): boolean {
     return this.situations.has('slow ordinary work') || this.#host.situations.has('an outage');
@@ -370,10 +417,10 @@ export class Trial {
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
   #checkFailures({ failures }: Delivery<number>): void {
-    const { disturbances } = this.#host;
+    const { disturbances, scenario } = this.#host;
     const excused =
       this.#throws + disturbances.filter(({ kind }) => !KEEPS_LEASES.has(kind)).length;
-    if (failures > excused && !this.#mayGiveUp)
+    if (failures > excused && (scenario.strictSteps || !this.#mayGiveUp))
       this.report('counts a failure', `It has ${failures} failures after ${this.#throws} errors.`);
   }
 
@@ -406,8 +453,8 @@ export class Trial {
 
   #note(run: Run, worker: TrialWorker, text: string): void {
     this.notedMs = performance.now();
-    // A run waits longer for missing calls after each failure.
-    const patienceMs = 6000 * (2 ** run.failures - 1);
+    // A run waits longer for missing calls after each failure or conflict.
+    const patienceMs = 6000 * (2 ** (run.failures + this.#conflicts) - 1);
     this.activeUntilMs = Math.max(this.activeUntilMs, this.notedMs + patienceMs);
     this.#log(`run ${run.number} ${text}`);
     this.#host.onPoint(worker);
@@ -437,6 +484,7 @@ export class Trial {
     const hasRecovered = run.failures > 0 && !scenario.strictSteps && !scenario.staysSlow;
     const isSlow =
       mayBeSlow && !hasRecovered && scenario.isSlow && random.chance(run.number > 1 ? 0.4 : 0.1);
+    if (isSlow && scenario.strictSteps) this.tallies.add('have the default settings and slow work');
     if (isSlow) this.situations.add('slow ordinary work');
     else if (random.chance(0.25)) return Promise.resolve();
     return this.#delay(worker, pickMs(random, isSlow ? SLOW_MS : IO_MS));
@@ -562,7 +610,13 @@ export class Trial {
           const execution = oracle.startFunction(run, call.name, attempt);
           const end = (outcome: string): void => {
             if (worker.process.hasExited || execution.outcome !== undefined) return;
-            oracle.endFunction(execution, outcome, attempt >= (policy?.maxFailures ?? 1));
+            // An enclosing function without a policy passes the final error of a nested call on at once.
+            const tries = oracle.activities.get(call.name)?.executions.length ?? 0;
+            const isFinal =
+              policy === undefined
+                ? isOuterStep(call.name) || tries >= countAttempts(this.#host.scenario)
+                : attempt >= policy.maxFailures;
+            oracle.endFunction(execution, outcome, isFinal);
             this.#note(run, worker, `ends ${call.name}: ${outcome}`);
           };
           executions.set(call.name, execution);

@@ -1,5 +1,5 @@
 /** Runs one generated handler with `Promise.race`, with `job.race`, and with `cancelLosers`. */
-import type { Delivery } from '@rrmq/client';
+import { type Delivery, RetryLater } from '@rrmq/client';
 import { SimulatedCluster } from '../../e2e/simulator/cluster.ts';
 import { Simulation } from '../../e2e/simulator/simulation.ts';
 import { Random } from '../generated-handlers/random.ts';
@@ -67,6 +67,7 @@ const listBranches = ({ branches }: Race): Branch[] =>
 
 class Handler {
   wasRetried = false;
+  #hasFinalErrors = false;
   readonly #variant: Variant;
   readonly #startedMs = performance.now();
   readonly #failed = new Set<string>();
@@ -77,11 +78,13 @@ class Handler {
 
   async handle(job: Delivery, race: Race): Promise<string> {
     this.wasRetried ||= job.failures > 0;
+    // A final error that escapes would end the job.
+    this.#hasFinalErrors = race.onError !== 'escape' && race.onError !== 'clean up';
     const outcome = await this.#race(job, race).catch(async (error: unknown) => {
       if (race.onError === 'catch') return `caught ${String(error)}`;
       if (race.onError === 'clean up') await job.step('clean-up', () => undefined);
-      if (race.onError === 'wrap') throw new Error('The race failed.', { cause: error });
-      throw race.onError === 'replace' ? new Error('The race failed.') : error;
+      if (race.onError === 'wrap') throw new RetryLater(50, 'The race failed.', { cause: error });
+      throw race.onError === 'replace' ? new RetryLater(50) : error;
     });
     // The job resumes after the race, and must then see the same outcome.
     const first = await job.step('act', () => outcome);
@@ -126,7 +129,10 @@ class Handler {
     };
     if (failure === 'ordinary work') return work();
     if (failure === 'retried step') return job.step(name, work, { backoff: { initialMs: 50 } });
-    return job.step(name, work).catch((error: unknown) => {
+    const step = this.#hasFinalErrors
+      ? job.step(name, work, { maxFailures: 1 })
+      : job.step(name, work);
+    return step.catch((error: unknown) => {
       throw failure === 'step' ? error : new Error(`${name} failed.`, { cause: error });
     });
   }
@@ -141,7 +147,7 @@ export async function compareRaces(seed: number): Promise<Comparison> {
   const race = generateRace(random);
   const options = {
     idleMs: random.pick([1, 600_000]),
-    strictSteps: random.chance(0.3),
+    strictSteps: random.chance(0.7),
     onError: () => undefined,
   };
   const simulation = new Simulation(seed);

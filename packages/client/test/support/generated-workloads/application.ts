@@ -114,9 +114,7 @@ export class Application {
     } catch (error) {
       const { message } = error as Error;
       const isFinal =
-        job.isLastAttempt ||
-        message === ERRORS.declined ||
-        this.#workload.handler === 'step-policy';
+        job.isLastAttempt || message === ERRORS.declined || this.#workload.handler !== 'plain';
       if (isFinal && Object.values(ERRORS).includes(message)) this.ledger.end(job.id, true);
       throw error;
     }
@@ -149,7 +147,7 @@ export class Application {
     const isConcerned = this.#isConcerned(job, worker);
     const fail = (error: Error): never => {
       this.ledger.attempt(job, true);
-      if (handler === 'step-policy') this.ledger.wait(job.id, 0);
+      if (handler !== 'plain') this.ledger.wait(job.id, 0);
       throw error;
     };
     if (this.isBroken && outage === 'slow-growth') await process.sleep(1.2 * pauseMs + 1000);

@@ -1,0 +1,127 @@
+/**
+ * A job whose handler does not match its recorded steps waits for another worker. The wait is the
+ * backoff of a step with a reserved name, so it uses no attempts, keeps the job's key, shows in the
+ * job's timeline, and ends with `run-now`. The step completes when a handler continues the job.
+ */
+import { JOB_STEPS_MAX } from '@rrmq/contract';
+import { CONFLICT_STEP_PREFIX } from '@rrmq/contract/internal';
+import { reasonOf } from '../common/error.ts';
+import { propertyOf } from '../handlers/failure-text.ts';
+import { Reject, Snooze } from '../handlers/handler-errors.ts';
+import type { ExecutionHost } from './execution-host.ts';
+import type { RunLink } from './run-link.ts';
+import { type RecordedStep, type StepJournal, countFailures } from './step-journal.ts';
+import { planRetry } from './step-policy.ts';
+import type { StepRecorder } from './step-recorder.ts';
+
+/** How long a job waits for a matching worker before it becomes a dead letter. */
+const WAIT_HOURS = 24;
+
+/** The jitter separates jobs that keep each other from the permits of a shared limiter. */
+const POLICY = {
+  maxFailures: Infinity,
+  initialMs: 1000,
+  maxMs: 60_000,
+  jitter: 0.5,
+  timeoutMs: undefined,
+};
+
+/** The progress of a run that has a conflict. `since` is when the job began to wait. */
+interface Wait {
+  readonly name: string;
+  readonly since: string | undefined;
+  readonly delayMs: number;
+  state: 'recording' | 'recorded' | 'over';
+}
+
+const isConflictStep = ({ key }: RecordedStep): boolean =>
+  key.startsWith(`step "${CONFLICT_STEP_PREFIX}`);
+
+const findOpen = (steps: readonly RecordedStep[]): RecordedStep | undefined =>
+  steps.find(({ phase }) => phase !== 'completed');
+
+/** Records the conflicts of one run, and their end. */
+export class StepConflicts {
+  /** How many conflicts the job has had in earlier runs. */
+  count = 0;
+  readonly #host: ExecutionHost;
+  readonly #recorder: StepRecorder;
+  /** The step of an earlier run's conflict, until this run has continued or has its own conflict. */
+  #open: RecordedStep | undefined;
+  #wait: Wait | undefined;
+
+  constructor(host: ExecutionHost, recorder: StepRecorder) {
+    this.#host = host;
+    this.#recorder = recorder;
+  }
+
+  get isOpen(): boolean {
+    return this.#open !== undefined;
+  }
+
+  begin(journal: StepJournal): void {
+    const steps = [...journal.steps.values()].filter(isConflictStep);
+    this.count = steps.reduce((sum, { failures = 0 }) => sum + failures, 0);
+    this.#open = findOpen(steps);
+  }
+
+  /** Ends the job's wait, because the handler has matched its steps. */
+  resolve(): void {
+    if (this.#open === undefined) return;
+    this.#recorder.add({ name: this.#open.name, kind: 'run', members: '' });
+    this.#open = undefined;
+  }
+
+  /** Keeps the job's wait from ending in this run, which has a conflict too. */
+  renew(): void {
+    this.#open = undefined;
+  }
+
+  /**
+   * Takes the next step toward suspending the job. Returns the error to settle the job with, or
+   * `undefined` if a request is in flight. A release has no effect once the job is suspended.
+   */
+  advance(journal: StepJournal, link: RunLink, error: unknown): unknown {
+    const wait = this.#wait;
+    if (wait === undefined) {
+      const steps = [...journal.steps.values()].filter(isConflictStep);
+      if (findOpen(steps) === undefined && journal.steps.size >= JOB_STEPS_MAX) return error;
+      this.#host.report(error);
+      this.#wait = this.#record(steps, reasonOf(error));
+      return link.send(journal);
+    }
+    if (wait.state !== 'recorded') return new Snooze(wait.delayMs);
+    wait.state = 'over';
+    // Both times are from the cluster's clock.
+    const { startedAt = '' } = journal.steps.get(`step "${wait.name}"`) ?? {};
+    if (Date.parse(startedAt) - Date.parse(wait.since ?? startedAt) >= WAIT_HOURS * 3_600_000)
+      return new Reject(
+        `The job has waited ${WAIT_HOURS} hours for a worker whose steps match. ${reasonOf(error)}\nThen redrive the job.`,
+      );
+    return link.start(() => this.#recorder.flush(journal, journal.lastOrder));
+  }
+
+  #record(steps: readonly RecordedStep[], message: string): Wait {
+    const open = findOpen(steps);
+    const names = new Set(steps.map(({ name }) => name));
+    let number = 1;
+    while (names.has(CONFLICT_STEP_PREFIX + number)) number++;
+    const name = open?.name ?? CONFLICT_STEP_PREFIX + number;
+    const attempt = (open?.failures ?? 0) + 1;
+    // A redrive starts a new wait.
+    const isRepeat = open !== undefined && countFailures(open, this.#host.job) > 0;
+    const recorded = propertyOf(open?.error?.data, 'since') as string | undefined;
+    const since = isRepeat ? (recorded ?? open.startedAt) : undefined;
+    const delayMs = planRetry(POLICY, isRepeat ? attempt : 1, undefined) ?? 0;
+    const wait: Wait = { name, since, delayMs, state: 'recording' };
+    const error = { name: 'StepConflict', message, ...(since && { data: { since } }) };
+    this.#recorder.add({
+      name,
+      kind: 'run',
+      members: `,"error":${JSON.stringify(error)},"attempt":${attempt},"retryInMs":${delayMs}`,
+      onDone: (isRecorded) => void (wait.state = isRecorded ? 'recorded' : 'over'),
+    });
+    this.#recorder.mark({ name, kind: 'run' }, { isOptional: true });
+    return wait;
+  }
+}

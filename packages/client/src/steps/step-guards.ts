@@ -1,0 +1,91 @@
+/**
+ * Implements `job.guard`. Old and new code take turns on a job during a deploy and after its
+ * rollback, so the guard leaves a record from which the old code can continue too.
+ */
+import { STEP_NAME_BYTES_MAX } from '@rrmq/contract';
+import { invalidCall } from '../common/error.ts';
+import { isShortText } from '../common/job-ref.ts';
+import { checkOptions } from '../common/option-check.ts';
+import { OPTIONS } from '../common/option-names.ts';
+import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
+import type { StepRecorder } from './step-recorder.ts';
+
+export interface GuardOptions {
+  /**
+   * For an added step, the name of the existing call that follows it, or the names of all calls
+   * that can follow it. A job that has recorded one of them skips the step. Omit this option if the
+   * step is at the end of the handler.
+   */
+  readonly before?: string | readonly string[] | undefined;
+  /** Says that the step is being removed. Only a job that has recorded it still calls it. */
+  readonly removed?: boolean | undefined;
+}
+
+export interface Guard {
+  readonly name: string;
+  readonly before: readonly string[];
+  readonly isRemoved: boolean;
+}
+
+export function parseGuard(name: string, options: GuardOptions): Guard {
+  const usage = `job.guard() expects a step name, and either { before: nextName } or { removed: true }. A name has 1 to ${STEP_NAME_BYTES_MAX} bytes.`;
+  if (typeof options !== 'object') throw invalidCall('invalid-parameter', usage);
+  checkOptions('job.guard()', options, OPTIONS.guard);
+  const { removed = false } = options;
+  const before = [options.before ?? []].flat();
+  const hasNames = [name, ...before].every((each) => isShortText(each, STEP_NAME_BYTES_MAX));
+  if (!hasNames || typeof removed !== 'boolean' || (removed && before.length > 0))
+    throw invalidCall('invalid-parameter', usage);
+  return { name, before, isRemoved: removed };
+}
+
+/** Returns the record of a call. A signal that has arrived before its wait is none. */
+function findCall({ steps }: StepJournal, name: string): RecordedStep | undefined {
+  const step =
+    steps.get(stepKey({ name, kind: 'run' })) ?? steps.get(stepKey({ name, kind: 'signal' }));
+  return step?.phase === 'kept' ? undefined : step;
+}
+
+/** The guards that one run has passed. */
+export class StepGuards {
+  readonly #recorder: StepRecorder;
+  /** The added steps that the handler may call, each with whether old code has gone past it. */
+  readonly #added = new Map<string, boolean>();
+  readonly #removed = new Set<string>();
+
+  constructor(recorder: StepRecorder) {
+    this.#recorder = recorder;
+  }
+
+  isAdded(name: string): boolean {
+    return this.#added.has(name);
+  }
+
+  /** Returns whether later calls were recorded before the result of an added step. */
+  isOvertaken(name: string): boolean {
+    return this.#added.get(name) === true;
+  }
+
+  /** Returns whether the handler should make the call. */
+  decide(journal: StepJournal, { name, before, isRemoved }: Guard, isStrict: boolean): boolean {
+    const step = findCall(journal, name);
+    if (step?.guarded === 'removed') return false;
+    if (isRemoved) {
+      if (step === undefined) this.#recordPlaceholder(name, isStrict);
+      return step !== undefined;
+    }
+    const later = before.flatMap((each) => findCall(journal, each) ?? []);
+    if (step === undefined && later.length > 0) return false;
+    const order = step?.phase === 'due' ? Infinity : (step?.order ?? Infinity);
+    const isOvertaken = later.some(({ after = Infinity }) => after < order);
+    this.#added.set(name, isOvertaken);
+    return true;
+  }
+
+  #recordPlaceholder(name: string, isStrict: boolean): void {
+    if (this.#removed.has(name)) return;
+    this.#removed.add(name);
+    const members = `,"guarded":"removed"${isStrict ? ',"strict":true' : ''}`;
+    this.#recorder.add({ name, kind: 'run', members, isBarrier: true });
+  }
+}
