@@ -108,15 +108,16 @@ def start_with_hung_hook(urls: str, topic: str) -> list[rrmq.Worker]:
 def start_unanswered(urls: str, topic: str) -> rrmq.Worker:
     """Starts a worker whose extension fails right after a freeze, as one that was in flight can."""
 
-    async def refuse(*_: object, **__: object) -> None:
-        raise rrmq.RrmqError("The request has timed out.", "timeout", retryable=True)
-
     def handle(job: rrmq.Job[object]) -> None:
+        async def refuse(*_: object, **__: object) -> None:
+            # The worker's own extension may have succeeded since the freeze.
+            job._delivery.confirmed_at = job._delivery.started_at
+            raise rrmq.RrmqError("The request has timed out.", "timeout", retryable=True)
+
         note("native")
         call_native()
         leases: Any = copy(job._consumer._leases)
         leases._transport = SimpleNamespace(request=refuse, worker_header={})
-        job._delivery.confirmed_at = job._delivery.started_at
         asyncio.run(leases.extend([job._delivery], 1))
 
     return rrmq.connect(urls).topic(topic).start(handle)
