@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type BullSide, HOUR_MS, type Scenarios, type Side } from './sides.ts';
 import { addAtEachStage, addDuringRun, runAll } from './stories.ts';
@@ -38,7 +39,11 @@ export const UNIQUE_JOBS: Scenarios<BullSide> = {
     async rrmq(side) {
       await side.configure({ dedupMs: 0 });
       await side.topic.cancel(await side.add('removed', { dedupId: 'report-7' }));
-      return addAtEachStage(side, { dedupId: 'report-7' });
+      // BullMQ drops the job that follows the failure, whereas RRMQ refuses it.
+      await assert.rejects(addAtEachStage(side, { dedupId: 'report-7' }), {
+        code: 'duplicate-of-dead-letter',
+      });
+      return [...new Set(await side.finish())];
     },
   },
   'Run an ID only once': {

@@ -1,12 +1,12 @@
 import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract/internal';
 import type { Settled } from '@rrmq/queue/internal';
+import { idText } from '../../json/job-ids.ts';
 import { type Clocks, timeText } from '../../json/message-text.ts';
 import { ErrorReply, invalidBody, jsonTextReply } from '../../replies/reply.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
-import { idText } from '../../json/job-ids.ts';
 import { checkLeases } from './check-leases.ts';
 import { settlementsOf } from './settlements.ts';
 
