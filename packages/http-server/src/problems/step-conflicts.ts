@@ -1,7 +1,8 @@
 // Applies the rule for jobs whose steps do not match their handler. See `docs/operate/problems.md`.
-import { messageId } from '@rrmq/queue';
 import type { TopicFailures } from '@rrmq/queue/internal';
+import { toJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';
+import { originalIdOf } from '../selecting/job-lookup.ts';
 import { BRIEF_MS, type Examined, type Finding } from './finding.ts';
 import { shellWord } from './wording.ts';
 
@@ -13,14 +14,16 @@ export function findConflicts(
   { node: { queue }, topic }: Examined,
   { conflicts }: TopicFailures,
 ): Finding | undefined {
-  const waiting = conflicts.filter(({ sequence }) => {
-    const job = queue.jobs.find({ topicNumber: topic.number, sequence });
-    if (job?.topic !== topic.name || job.peeked.message.sequence !== sequence) return false;
-    return job.peeked.state !== 'completed' && job.peeked.state !== 'dead';
+  const waiting = conflicts.flatMap((conflict) => {
+    const message = { topicNumber: topic.number, sequence: conflict.sequence };
+    const job = queue.jobs.find(message);
+    if (job?.topic !== topic.name || job.peeked.message.sequence !== conflict.sequence) return [];
+    if (job.peeked.state === 'completed' || job.peeked.state === 'dead') return [];
+    return { ...conflict, id: toJobId(queue, message, originalIdOf(job)) };
   });
   const last = waiting.at(-1);
   if (last === undefined) return undefined;
-  const id = messageId(topic.number, last.sequence);
+  const { id } = last;
   const subject = waiting.length === 1 ? 'A job' : 'Jobs';
   return {
     fields: {

@@ -54,7 +54,8 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
   'It has no worker that could stop in the middle of a run.': ({ rules }) => rules.includes('16'),
   'It runs a job to its end, so it shows no earlier state.': (each) => !hasEnded(each.expect),
   'It runs one job at a time, so no other job competes for a slot or a key.': (each) =>
-    uses(each, 'publish') && each.rules.some((rule) => ['1', '2', '3', '4'].includes(rule)),
+    uses(each, 'publish') &&
+    each.rules.some((rule) => ['1', '2', '3', '4', 'held-keys'].includes(rule)),
   "It always suspends a parent, because a child's handler needs the test's thread.": (each) =>
     each.rules.includes('1') && 'child' in each.topics,
   'A test cannot read the state of a running job, or signal it, to time its ordinary work.': (

@@ -88,6 +88,8 @@ export interface Execution {
   readonly run: Run;
   readonly attempt: number;
   readonly startedMs: number;
+  /** The number of things that the run had seen when the function started. */
+  readonly seen: number;
   readonly emissions: Emission[];
   endedMs: number;
   outcome: string | undefined;
@@ -245,7 +247,7 @@ export class Oracle {
     const backoffMs = this.#world.durationOf(backoffName(name, attempt - 1));
     if (attempt > 1 && startedMs < Math.min(...failedMs) + backoffMs)
       this.#world.report('repeats work', `Attempt ${attempt} of ${name} was not due.`);
-    const times = { startedMs, endedMs: Infinity };
+    const times = { startedMs, endedMs: Infinity, seen: run.seen.length };
     const execution = { name, run, attempt, ...times, emissions: [], outcome: undefined };
     executions.push(execution);
     return execution;
@@ -324,7 +326,10 @@ export class Oracle {
   /** Notes that a call has had an effect or a result, which makes the failures that preceded the call final. */
   #noteReaction(run: Run, activity: Activity): void {
     const { seen = 0 } = activity.calls.findLast((each) => each.run === run) ?? {};
-    for (const [other, value] of run.seen.slice(0, seen)) {
+    // The calls of a function do not react to what its earlier attempts have seen.
+    const enclosing = this.activities.get(activity.within ?? '')?.executions ?? [];
+    const from = enclosing.findLast((each) => each.run === run)?.seen ?? 0;
+    for (const [other, value] of run.seen.slice(from, seen)) {
       const cause = isFailure(value) ? this.activities.get(other) : undefined;
       if (cause !== undefined && cause.within === activity.within) cause.isHandled = true;
     }

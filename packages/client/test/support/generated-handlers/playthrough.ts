@@ -259,7 +259,8 @@ class Playthrough implements TrialHost {
     else if (trial.needsOtherCode) {
       trial.abandon();
       // The job would otherwise keep taking the permits of a shared limiter.
-      return void (await job.topic.cancel(job.id));
+      await job.topic.cancel(job.id);
+      return undefined;
     } else return isStalled ? trial.report('stalls', `The job is ${state}.`) : undefined;
     if (state === 'completed' || this.scenario.redrive === undefined || redriven.has(trial)) {
       trial.isFinished = true;
