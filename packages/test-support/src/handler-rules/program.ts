@@ -124,7 +124,7 @@ type Value =
   /** Returns the key of the enclosing step's context, with a number in place of the job's ID and time, as in `job1:0:charge`. */
   | { readonly read: 'idempotencyKey' }
   /** A field of the job, or of the dead job in `onDead`. It must have the same name in all SDKs. */
-  | { readonly field: 'name' | 'body' | 'key' | 'priority' | 'crashes' | 'death' }
+  | { readonly field: 'name' | 'body' | 'key' | 'priority' | 'crashes' | 'redrives' | 'death' }
   /** Returns whether the reason of the dead job in `onDead` contains this text. */
   | { readonly reasonHas: string }
   /** Appends an item to the list that the program returns, in place. */
