@@ -34,19 +34,24 @@ export interface OutputOptions extends CallOptions {
   readonly onTruncated?: ((notice: { readonly cursor: string }) => unknown) | undefined;
 }
 
+interface OutputRead {
+  readonly streams: EventStreams;
+  readonly params: WaitTarget;
+  readonly options: OutputOptions;
+  readonly signal: AbortSignal;
+}
+
 /** Yields the values of a job's output, and passes its notices to the callbacks. */
 export async function* readOutput<Value>(
-  streams: EventStreams,
-  params: WaitTarget,
-  options: OutputOptions,
-  signal: AbortSignal,
+  read: OutputRead,
   parse: (json: string) => OutputEvent<Value>,
 ): AsyncGenerator<OutputEvent<Value>, void, undefined> {
+  const { params, options } = read;
   const { after, onSuperseded, onTruncated } = options;
   const skipped = onSuperseded === undefined ? new Set<number>() : undefined;
   const yielded = new Set<number>();
   const describe = (): string => `of job ${params.id} in topic ${JSON.stringify(params.topic)}`;
-  for await (const { type, data } of readAhead(streams, params, options, signal, skipped)) {
+  for await (const { type, data } of readAhead(read, skipped)) {
     const event = parse(data);
     if (type === 'output') {
       if (skipped?.has(event.section) === true) continue;
@@ -70,10 +75,7 @@ export async function* readOutput<Value>(
  * events before it yields the first, and adds each superseded section to that set as soon as its notice arrives.
  */
 async function* readAhead(
-  streams: EventStreams,
-  params: WaitTarget,
-  { after, follow = true }: OutputOptions,
-  signal: AbortSignal,
+  { streams, params, options: { after, follow = true }, signal }: OutputRead,
   superseded: Set<number> | undefined,
 ): AsyncGenerator<StreamEvent, void, undefined> {
   const buffer = new Fifo<StreamEvent | 'end'>();
