@@ -114,7 +114,7 @@ function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
 }
 
 function MessageActions({ message, topic: { name }, isGone }: Loaded) {
-  const { id, state, dedupId } = message;
+  const { id, state } = message;
   return (
     <PageActions>
       {may('manage', name) && !isGone && <ChangeActions topic={name} message={message} />}

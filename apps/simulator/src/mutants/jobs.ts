@@ -308,7 +308,9 @@ const BUGS: readonly Mutant[] = [
   {
     name: 'ack-survives-refused-follow-ups',
     what: 'an ack succeeds although its follow-ups were rejected',
-    patches: [{ file: FOLLOW_UPS, find: 'return refusal;', replace: 'return undefined;' }],
+    patches: [
+      { file: FOLLOW_UPS, find: 'return refusedWith(refusal);', replace: 'return undefined;' },
+    ],
   },
   {
     name: 'follow-ups-published-in-part',
@@ -316,9 +318,9 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: FOLLOW_UPS,
-        find: 'if (refusal !== undefined) return refusal;\n    this.#copies = copies;',
+        find: 'if (refusal !== undefined) return refusedWith(refusal);\n    this.#copies = copies;',
         replace:
-          'if (refusal !== undefined) {\n yield* addAllWithCopies(state, allRoutes.slice(0, 1));\n return refusal;\n }',
+          'if (refusal !== undefined) {\n yield* addAllWithCopies(state, allRoutes.slice(0, 1));\n return refusedWith(refusal);\n }',
       },
     ],
   },

@@ -35,8 +35,9 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/remove.ts',
-        find: 'discardOpen(state, topic, found);',
-        replace: "found.state === 'leased' || discardOpen(state, topic, found);",
+        find: 'discardOpen(state, topic, found, command.freeDedupId !== false);',
+        replace:
+          "found.state === 'leased' || discardOpen(state, topic, found, command.freeDedupId !== false);",
       },
     ],
   },
@@ -130,8 +131,8 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/lease.ts',
-        find: 'topic.ready.serve(meta, true);\n  unwatchExpiry(state, topic, meta);',
-        replace: 'topic.ready.serve(meta, true);',
+        find: 'revokeNextOfKey(state, topic, meta, history);\n  unwatchExpiry(state, topic, meta);',
+        replace: 'revokeNextOfKey(state, topic, meta, history);',
       },
     ],
   },

@@ -308,6 +308,16 @@ async function publishWithoutDeleting(): Promise<void> {
     },
   );
 
+  it('does not bring back a job that was canceled after the relay died', async () => {
+    await client.topics.put(topic, { dedupMs: HOUR_MS });
+    const { dedupId } = await enqueue(pool, topic, 'canceled');
+    await publishWithoutDeleting();
+    await client.topic(topic).cancel({ dedupId });
+    await using _ = await relay();
+    await untilLeft(0);
+    expect(await listBodies()).toEqual([]);
+  });
+
   it('recovers with a token that may only publish', async () => {
     const { token } = await client.tokens.create({ name: 'relay', scopes: [`publish:${topic}`] });
     await using scoped = connect(embedded.queue.url, { token });

@@ -146,7 +146,8 @@ function findDuplicate(state: QueueState, topic: string, dedupId: string): Queue
     return repeated;
   if (state.topics.get(topic)?.settings.dedupStrict) return repeated;
   if (outcome === 'cancelled' || row.open === 0) return undefined;
-  for (let position = 0; position < row.size && !isInWindow; position += 1) {
+  if (isInWindow) return repeated;
+  for (let position = 0; position < row.size; position += 1) {
     const step = flows.step({ flow, position });
     if (step !== undefined && isOpenStep(step)) return heldByDeadLetter(step.original ?? step);
   }

@@ -144,14 +144,13 @@ export function discard(
   topic: ReferenceTopic,
   held: ModelMessage,
   cause: keyof typeof DISCARDS,
-  freesDedupId = true,
 ): void {
   const [counter, verb] = DISCARDS[cause];
   if (counter === 'deadRemoved') topic.count(counter);
   else topic.counts[counter] += 1;
   if (topic.hasSteps) charge(state, topic, held);
   topic.remove(held);
-  if (freesDedupId) freeIdOfDiscarded(state, topic, held);
+  if (cause !== 'cancelled') freeIdOfDiscarded(state, topic, held);
   for (const step of [stepOf(state, held), ownStepOf(state, held)])
     if (step !== undefined)
       removeStep(state, step, verb, cause === 'cancelled' ? 'cancel' : undefined);

@@ -4,7 +4,7 @@ import { RECEIVE_BYTES_MAX } from '../../src/limits.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
 import { charge, deadLetter, discard, mustStop } from './budget.ts';
 import { removeCompleted } from './completing.ts';
-import { freeDedupId } from './freed-dedup-ids.ts';
+import { freeDedupId, freeIdOfDiscarded } from './freed-dedup-ids.ts';
 import { type ModelMessage, isDead, originalOf } from './model-message.ts';
 import { leaseOf, note, rememberSettlement } from './settling.ts';
 import type { ReferenceState } from './state.ts';
@@ -40,7 +40,8 @@ export function cancel(
   freesDedupId = true,
 ): void {
   if (leaseOf(state, held)) rememberSettlement(topic, held, 'cancelled');
-  discard(state, topic, held, 'cancelled', freesDedupId);
+  discard(state, topic, held, 'cancelled');
+  if (freesDedupId) freeIdOfDiscarded(state, topic, held);
 }
 
 function reject(
