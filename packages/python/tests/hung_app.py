@@ -119,6 +119,8 @@ def start_unanswered(urls: str, topic: str) -> rrmq.Worker:
         leases: Any = copy(job._consumer._leases)
         leases._transport = SimpleNamespace(request=refuse, worker_header={})
         asyncio.run(leases.extend([job._delivery], 1))
+        if not job.cancelled:
+            note("continued")
 
     return rrmq.connect(urls).topic(topic).start(handle)
 

@@ -185,7 +185,9 @@ def keeps_the_jobs_of_a_native_call(story: Story, function: str) -> None:
 
 def outlasts_a_failed_extension(story: Story) -> None:
     start(story, "start_unanswered", lease=LEASE_SECONDS)
-    assert story.wait_for(story.topic.publish(None).id, "completed")["deliveries"] == 1
+    id = story.topic.publish(None).id
+    story.list_starts("continued", 1)
+    assert story.wait_for(id, "completed")["deliveries"] == 1
     story.end()
 
 
