@@ -16,15 +16,22 @@ class FailedRaces:
         self._outbox = outbox
         self._losers = losers
         self._races: dict[RaceFailure, Call] = {}
+        # The failures that a strict run has raised while it could not record their races yet.
+        self._raised: set[RaceFailure] = set()
 
     def add(self, call: Call, failure: RaceFailure) -> None:
         """Adds a race whose failure is recorded, or is queued to be recorded."""
         self._races[failure] = call
+        if failure in self._raised:
+            self._raised.remove(failure)
+            failure.calls_made = call.scope.calls.index(call) + 1
 
     def note_raised(self, failure: RaceFailure) -> None:
         """Notes that the application is about to receive the error of a race."""
         if call := self._races.get(failure):
             failure.calls_made = len(call.scope.calls)
+        else:
+            self._raised.add(failure)
 
     def mark_caught(self, scope: Scope) -> None:
         """Closes the losers of the races that have raised, because their scope has continued."""
