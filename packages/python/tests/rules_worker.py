@@ -22,6 +22,8 @@ from typing import Any, Generic, TypeVar, cast
 import rrmq
 
 Json = dict[str, Any]
+# The event that passes the permit to a thread, and the one with which that thread passes it on.
+Turn = tuple[threading.Event, threading.Event]
 JobType = TypeVar("JobType", rrmq.Job, rrmq.AsyncJob)
 
 customer: ContextVar[str | None] = ContextVar("customer", default=None)
@@ -162,7 +164,10 @@ class Worker:
         self.prefix: str = setup["prefix"]
         self.effects: list[object] = setup["effects"]
         self.gates: dict[str, Any] = defaultdict(primitives.Event)
-        self.permit = primitives.Lock()
+        self.permit = asyncio.Lock()
+        # Is set when the latest thread that has asked for the permit returns it.
+        self.permit_returned = threading.Event()
+        self.permit_returned.set()
         self.consumers: list[Any] = []
         # The message options of the children in each topic.
         self.child_options: dict[str, Json] = {}
@@ -176,6 +181,12 @@ class Worker:
     def gate(self, name: str) -> Any:
         with self.lock:
             return self.gates[name]
+
+    def queue_for_permit(self) -> Turn:
+        """Admits threads in the order of these calls, which `threading.Lock` does not promise."""
+        with self.lock:
+            previous, self.permit_returned = self.permit_returned, threading.Event()
+            return previous, self.permit_returned
 
     def shorten_key(self, key: str) -> str:
         id, published_ms, rest = key.split(":", 2)
@@ -290,9 +301,22 @@ class Scope(Generic[JobType]):
 class ThreadScope(Scope[rrmq.Job]):
     def start(self, *programs: Any) -> list[futures.Future[Any]]:
         pool = futures.ThreadPoolExecutor(len(programs))
-        branches = [pool.submit(self.run, each) for each in programs]
+        branches = [
+            pool.submit(self.run_limited, each["limit"], self.worker.queue_for_permit())
+            if isinstance(each, dict) and "limit" in each
+            else pool.submit(self.run, each)
+            for each in programs
+        ]
         pool.shutdown(wait=False)
         return branches
+
+    def run_limited(self, program: Any, turn: Turn) -> Any:
+        admitted, returned = turn
+        admitted.wait()
+        try:
+            return self.run(program)
+        finally:
+            returned.set()
 
     def perform(self, name: str, op: Json) -> Any:
         return self.run(self.begin(name, op))
@@ -351,8 +375,7 @@ class ThreadScope(Scope[rrmq.Job]):
             case {"if": program, "is": value}:
                 return self.run(op["do"] if self.run(program) == value else op.get("else", []))
             case {"limit": program}:
-                with self.worker.permit:
-                    return self.run(program)
+                return self.run_limited(program, self.worker.queue_for_permit())
             case {"inherit": program}:
                 return self.worker.inherit().run(self.run, program)
             case {"customer": name, "do": program}:
