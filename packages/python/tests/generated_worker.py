@@ -232,8 +232,9 @@ class Run:
         if not (self.is_deployed and self.is_strict):
             await self.block(op["after" if self.is_deployed else "before"], value, scope)
             return
-        for calls, options in [(op["before"], {"removed": True}), (op["after"], {"before": scope.later})]:
-            for each in calls:
+        guards: Json = {"before": {"removed": True}, "after": {"before": scope.later}}
+        for version, options in guards.items():
+            for each in op[version]:
                 verdict = self.job.guard(each["name"] + scope.suffix, **options)
                 if verdict if self.is_threaded else await verdict:
                     await self.perform(each, value, scope)

@@ -105,7 +105,6 @@ describe('the table of scenarios', () => {
       'instrumentation',
       'crashes',
       'unique',
-      'held-keys',
       'context',
       'permanent-errors',
       'outdated',
