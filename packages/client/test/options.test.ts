@@ -254,6 +254,7 @@ interface OptionTypes {
   stepPolicy: sdk.StepPolicy;
   stepBackoff: NonNullable<sdk.StepPolicy['backoff']>;
   race: sdk.RaceOptions;
+  guard: sdk.GuardOptions;
   waitForSignal: sdk.WaitForSignalOptions;
   signal: sdk.SignalOptions;
   steps: sdk.StepsOptions;
