@@ -105,6 +105,7 @@ describe('the table of scenarios', () => {
       'instrumentation',
       'crashes',
       'unique',
+      'held-keys',
       'context',
       'permanent-errors',
       'outdated',
