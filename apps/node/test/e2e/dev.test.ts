@@ -188,7 +188,10 @@ describe('rrmq-node dev', () => {
     using folder = new TempFolder();
     const port = await freePortRow(1, 1);
     const args = ['--peers', `127.0.0.1:${port}:${port + 1}`, '--data-dir', folder.path];
-    await using node = new Program(args, { env: { RRMQ_ADMIN_TOKEN: 'a'.repeat(32) } });
+    await using node = new Program(args, {
+      cwd: folder.path,
+      env: { RRMQ_ADMIN_TOKEN: 'a'.repeat(32) },
+    });
     await expect(checkCluster(() => `http://127.0.0.1:${port}`)).rejects.toMatchObject({
       hint: expect.stringContaining('RRMQ_REQUIRE_TOKENS=false'),
     });
