@@ -43,6 +43,18 @@ describe("a job's own time to live", () => {
     }
   });
 
+  it.each([
+    [MESSAGES, { body: 1, ttlMs: 5000 }],
+    ['flows', { messages: [{ name: 'a', topic: 'mails', body: 1, ttlMs: 5000 }] }],
+  ])('is not checked again when a request to %s is repeated', async (path, body) => {
+    await using t = await JobCalls.start();
+    const send = () => t.send('POST', path, body, { [headers.idempotencyKey]: 'once' });
+    const first = await send();
+    expect(first).not.toHaveProperty('code');
+    await t.ok('PATCH', 'topics/mails', { delayMs: 5000 });
+    expect(await send()).toEqual(first);
+  });
+
   it('must be longer than the delay in a header or a schedule', async () => {
     await using t = await JobCalls.start();
     const message = { body: 1, ttlMs: 5 };

@@ -17,9 +17,9 @@ import {
 import { JsonBytes, isJson, isObject, stripBom } from '../../json/parse-json.ts';
 import { groupJobOptions } from '../../json/retry-fields.ts';
 import { withTypedAttributes } from '../../json/typed-attributes.ts';
-import type { ServingNode } from '../../node/serving-node.ts';
 import { ErrorReply, invalidBody, invalidField, invalidParameter } from '../../replies/reply.ts';
 import type { Call } from '../../request/call.ts';
+import { findResult } from '../../request/repeats.ts';
 import {
   SHARED_DEDUP_ID,
   fitsAttributeLimits,
@@ -138,14 +138,17 @@ export function newMessage(
 
 /** Converts and checks the validated messages of a flow or an ack. `list` is their location in the request body. */
 export function parseMessagesAt(
-  node: ServingNode,
+  call: Call,
   given: readonly NewMessageBody[],
   topicAt: (position: number) => string | undefined,
   list: string,
 ): readonly NewMessage[] | ErrorReply {
   const messages = collect(given.map((each, at) => newMessage(each, `${list}.${at}.`)));
   if (messages instanceof ErrorReply) return messages;
-  return checkTiming(node, messages, topicAt, list) ?? messages.map(withDebounceKey);
+  const timingError = checkTiming(call.node, messages, topicAt, list);
+  // A topic's delay may have changed since the first attempt of a repeated request.
+  if (timingError !== undefined && findResult(call) === undefined) return timingError;
+  return messages.map(withDebounceKey);
 }
 
 /** Parses a publish request whose body is the body of one message. */
