@@ -16,6 +16,7 @@ import {
   deliverySchema,
   listOptions,
   peekedSchema,
+  rateSchema,
   repeatRuleOf,
   topicSettings,
 } from '@rrmq/contract/internal';
@@ -128,6 +129,22 @@ export const stepOptions = listNames('step');
 export const settingNames: readonly string[] = [
   ...new Set(topicSettings.map(({ path }) => path.replace(/\..*/, ''))),
 ];
+const settingPaths = topicSettings.flatMap((setting) =>
+  setting.kind === 'rate'
+    ? Object.keys(rateSchema.shape)
+        .map((name) => `${setting.path}.${name}`)
+        .concat(setting.path)
+    : setting.path,
+);
+/** The fields of each setting that is an object, by the path of that setting. */
+export const settingGroups: Readonly<Record<string, Record<string, true>>> = (() => {
+  const groups: Record<string, Record<string, true>> = {};
+  for (const path of settingPaths) {
+    const dot = path.lastIndexOf('.');
+    if (dot !== -1) (groups[path.slice(0, dot)] ??= {})[path.slice(dot + 1)] = true;
+  }
+  return groups;
+})();
 /** The fields of a delivery, a stored message and a search result that are not options of a publish. */
 export const storedFields: readonly string[] = Object.keys({
   ...deliverySchema.shape,

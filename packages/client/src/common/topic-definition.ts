@@ -1,8 +1,9 @@
 import type { PutTopicBody } from '@rrmq/contract/internal';
 import { topicNameProblem } from './api-schemas.ts';
+import { settingGroups } from './api-summary.computed.ts';
 import { invalidCall, invalidTopicName } from './error.ts';
 import { type JobDefinitions, type JobTypes, checkJobs, validateByName } from './named-jobs.ts';
-import { checkOptions } from './option-check.ts';
+import { type OptionRules, checkOptions, isObject } from './option-check.ts';
 import { OPTIONS } from './option-names.ts';
 import {
   BodySchema,
@@ -115,8 +116,7 @@ export function defineTopic(
     throw invalidCall('invalid-parameter', 'Pass the schema as defineTopic(name, { schema }).');
   checkOptions('defineTopic()', options, OPTIONS.defineTopic);
   const { schema, result, jobs, settings = {} } = options;
-  // If the topic already exists, no request would ever show the cluster an unknown setting.
-  checkOptions('The settings object of defineTopic()', settings ?? {}, OPTIONS.settings);
+  checkSettings('The settings object of defineTopic()', settings ?? {}, OPTIONS.settings);
   if (jobs !== undefined && (schema ?? result) !== undefined)
     throw invalidCall('invalid-parameter', 'With jobs, set schema and result for each job name.');
   if (jobs !== undefined) checkJobs(jobs);
@@ -134,6 +134,16 @@ export function defineTopic(
       : result && new BodySchema(name, result),
     [SETTINGS]: settings,
   });
+}
+
+/** Refuses unknown settings, also nested ones. If the topic already exists, no request would show them to the cluster. */
+export function checkSettings(subject: string, settings: object, rules: OptionRules): void {
+  checkOptions(subject, settings, rules);
+  for (const [path, known] of Object.entries(settingGroups)) {
+    let group: unknown = settings;
+    for (const name of path.split('.')) group = Reflect.get(Object(group), name);
+    if (isObject(group)) checkOptions(`The setting ${path}`, group, { known });
+  }
 }
 
 export const isTopicObject = (target: unknown): target is TopicObject =>

@@ -109,6 +109,7 @@ export {
 export {
   type PutTopicBody,
   type RateBody,
+  rateSchema,
   type TopicBody,
   type TopicSettingsBody,
   type TopicStatsBody,
