@@ -228,6 +228,21 @@ describe('an unknown option', () => {
   });
 });
 
+it.each([new Event('abort'), Object.assign(new Error('Disconnected.'), { code: 'EPIPE' })])(
+  'a consumer stops if stop() is a listener that receives %s',
+  async (argument) => {
+    const warnings = spyOnWarnings();
+    fixture().cluster.topics.set('t', []);
+    const consumer = fixture()
+      .connect()
+      .topic('t')
+      .consume(() => undefined);
+    await consumer.stop(argument as sdk.StopOptions);
+    await consumer.done;
+    expect(warnings()).toEqual([expect.stringContaining('The argument is ignored.')]);
+  },
+);
+
 /** The options that each rule describes. */
 interface OptionTypes {
   read: sdk.CallOptions;

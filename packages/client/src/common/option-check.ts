@@ -120,7 +120,8 @@ const warned = new Set<string>();
  */
 export function checkOptions(method: string, options: object, rules: OptionRules): void {
   const { known, policy } = rules;
-  const hasFields = typeof options === 'object' && options !== null && !Array.isArray(options);
+  // The first test is the cheaper one. The second excludes what a listener gets, such as an `Event` or an `Error`.
+  const hasFields = options?.constructor === Object || isObject(options);
   if (policy === undefined ? !hasFields : describeType(options) !== 'object') {
     if (known['body'] && policy === undefined)
       throw invalidCall('invalid-body', `${method} must be an object, such as { body }.`);
