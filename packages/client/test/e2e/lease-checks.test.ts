@@ -51,4 +51,22 @@ describe('a consumer', () => {
       message: expect.stringContaining('extendForMs'),
     });
   });
+
+  it('does not ack a job whose handler gives up after a failed extension', async () => {
+    await using connected = await startConnected();
+    const { client } = connected;
+    await client.topics.create('jobs', { leaseMs: 1000, retention: { completedMs: 60_000 } });
+    const topic = client.topic('jobs');
+    const { id } = await topic.publish(1);
+    await using _ = topic.consume(
+      async (job) => {
+        if (job.deliveries > 1) return 'done';
+        await until('the lease expires', async () => (await topic.message(id)).state === 'ready');
+        return job.extend().catch(() => 'gave up');
+      },
+      { extendForMs: 1, concurrency: 1, prefetch: 0, onError: () => undefined },
+    );
+    await until('the job completes', async () => (await topic.message(id)).state === 'completed');
+    expect((await topic.message(id)).result).toBe('done');
+  });
 });

@@ -65,6 +65,8 @@ export interface DeliveryRecord {
   onRunEnd: ((ending?: Ending) => void) | undefined;
   /** Returns `job.signal`, and notes that the application may react to it. */
   watchSignal(): AbortSignal;
+  /** Returns `call`. If it tells the application that the lease is lost, it interrupts the job like an aborted `job.signal`. */
+  watchLease(call: Promise<void>): Promise<void>;
   /** Returns `job.isLastAttempt`, and notes that the application may rely on it. */
   revealLastAttempt(): boolean | undefined;
   /** Runs code that validates arguments, and tells the consumer if it throws. */
@@ -373,10 +375,11 @@ export class Delivery<Body = unknown, Result = unknown> {
    */
   async update(changes: JobUpdate): Promise<void> {
     checkOptions('update()', changes, OPTIONS.updateJob);
-    await updateJob(this.#record.parts, this.name, changes, async () => {
+    const updated = updateJob(this.#record.parts, this.name, changes, async () => {
       await this.#record.execution?.reclaim();
       return this.#record.token;
     });
+    await this.#record.watchLease(updated);
   }
 
   /**
@@ -473,6 +476,7 @@ export class Delivery<Body = unknown, Result = unknown> {
   /** Extends the lease to `leaseMs` milliseconds from now (1 second to 12 hours). Default: the topic's `leaseMs`. */
   extend(leaseMs?: number): Promise<void> {
     const item = leaseMs === undefined ? {} : { leaseMs };
-    return this.#record.settle((token) => ({ kind: 'extend', item: { token, ...item } }));
+    const extended = this.#record.settle((token) => ({ kind: 'extend', item: { token, ...item } }));
+    return this.#record.watchLease(extended);
   }
 }
