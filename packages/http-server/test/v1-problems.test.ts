@@ -346,6 +346,20 @@ const OUTAGES: readonly Outage[] = [
     problem: { kind: 'key-blocked', key: 'customer-9', messageId: '1-1', error: DOWN },
   },
   {
+    title: 'a key that a failing step blocks',
+    start: async (t) => {
+      await publish(t, 4, { key: 'customer-9' });
+      await suspendAll(t, () => [charge({ retryInMs: 600_000 })]);
+    },
+    problem: {
+      kind: 'key-blocked',
+      messageId: '1-1',
+      error: 'no truck',
+      jobs: { topic: 'orders', state: 'step-retrying', key: 'customer-9' },
+      command: 'rrmq jobs run-now orders 1-1 --state step-retrying',
+    },
+  },
+  {
     title: 'a forgotten pause',
     start: (t) => t.ok('POST', 'topics/orders/pause', { receiving: true }),
     meanwhile: (t) => publish(t, 1),

@@ -130,6 +130,16 @@ export function pointAt(
 export const runNowCommand = ({ topic }: Pick<Subject, 'topic'>, id = '<id>'): string =>
   `rrmq change ${shellWord(topic.name)} ${id} --delay 0s`;
 
+/** Returns the command that ends the backoff of a failed job, or of its failed step. */
+export const retryNowCommand = (
+  subject: Pick<Subject, 'topic'>,
+  isStep: boolean,
+  id = '<id>',
+): string =>
+  isStep
+    ? `rrmq jobs run-now ${shellWord(subject.topic.name)} ${id} --state step-retrying`
+    : runNowCommand(subject, id);
+
 /** Explains a key that is at a limit. `heldBack` is the number of messages to explain, which can include other keys. */
 export function explainKey(
   subject: Backlog,
@@ -166,9 +176,7 @@ export function explainKey(
       cause: 'blocked-key',
       summary: `${name} is waiting to retry a failed job, which holds back ${backlog}.`,
       advice: 'Retry the failed job now, or cancel it.',
-      command: isStep
-        ? `rrmq jobs run-now ${shellWord(subject.topic.name)} ${fields.messageId ?? '<id>'} --state step-retrying`
-        : runNowCommand(subject, fields.messageId),
+      command: retryNowCommand(subject, isStep, fields.messageId),
       setting: 'backoff.maxMs',
       ...fields,
     };

@@ -4,8 +4,9 @@ import { findJobId, getJobId } from '../json/job-ids.ts';
 import { nameOf } from '../observations/workers.ts';
 import { findCause } from '../reasons/reason-groups.ts';
 import { quote } from '../replies/error-text.ts';
+import { withStepFailures } from '../selecting/filters.ts';
 import { parkedFrom } from '../selecting/parked-jobs.ts';
-import { explainPause, runNowCommand } from './backlog.ts';
+import { explainPause, retryNowCommand } from './backlog.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { findLongWait } from './long-waits.ts';
 import { getAlerts } from './topic-alerts.ts';
@@ -145,17 +146,20 @@ function findMissingWorker(examined: Examined): Finding | undefined {
 function findBlockedKey(examined: Examined): Finding | undefined {
   const { node, topic, stats } = examined;
   const { queue } = node;
-  if (stats.failed === 0 || queue.obstacles.heldByKeys(topic.name) === 0) return undefined;
+  const mayRetry = stats.failed > 0 || (stats.waiting ?? 0) > 0;
+  if (!mayRetry || queue.obstacles.heldByKeys(topic.name) === 0) return undefined;
   const blocked = queue.obstacles.blockedKey(topic.name);
   if (blocked?.holder === undefined || blocked.by === 'rate' || blocked.by === 'hold')
     return undefined;
-  const holder = queue.message(topic.name, blocked.holder);
+  const stored = queue.message(topic.name, blocked.holder);
+  const holder = stored && withStepFailures(queue, stored);
   const [firstFailure] = holder?.history ?? [];
   if (holder === undefined || firstFailure === undefined) return undefined;
   // A retry that has been running for a while may well succeed.
   if (holder.state === 'leased' && examined.now - (holder.history.at(-1)?.at ?? 0) > 3 * DEPLOY_MS)
     return undefined;
   const { key } = blocked;
+  const isStep = holder.state === 'waiting';
   const id = getJobId(queue, topic.number, holder.message);
   const summarize = (subject: string): string =>
     `${subject} of topic ${quote(topic.name)} is blocked by a failing job, which holds back ${formatCount(blocked.ready, 'ready job')}.`;
@@ -172,11 +176,11 @@ function findBlockedKey(examined: Examined): Finding | undefined {
       fields: {
         summary: summarize(`Key ${quote(key)}`),
         error: findCause(holder, queue).line,
-        command: runNowCommand(examined, id),
+        command: retryNowCommand(examined, isStep, id),
         action: 'run-now',
         key,
         messageId: id,
-        jobs: { topic: topic.name, state: 'retrying', key },
+        jobs: { topic: topic.name, state: isStep ? 'step-retrying' : 'retrying', key },
       },
     },
     variant: id,
