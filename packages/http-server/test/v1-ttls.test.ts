@@ -63,6 +63,8 @@ describe("a job's own time to live", () => {
     );
     const schedule = { topic: 'mails', everyMs: 60_000, message: { ...message, delayMs: 9 } };
     expect(await t.send('PUT', 'schedules/s', schedule)).toMatchObject(TOO_SHORT);
+    await t.ok('PATCH', 'topics/mails', { delayMs: 9 });
+    expect(await t.send('PUT', 'schedules/s', { ...schedule, message })).toMatchObject(TOO_SHORT);
   });
 });
 
