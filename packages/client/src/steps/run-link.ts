@@ -36,7 +36,7 @@ export class RunLink {
   readonly #recorder: StepRecorder;
   readonly #onError: (error: unknown) => Promise<void>;
   #journal: StepJournal | undefined;
-  /** Called when the journal is open, or when the run has ended without it. */
+  /** Called when the journal is open and lacks no queued barrier, or when the run has ended. */
   readonly #readers: (() => void)[] = [];
   /** Whether a request other than a poll is in flight. */
   #isSending = false;
@@ -78,7 +78,7 @@ export class RunLink {
     });
   }
 
-  /** Resolves when the journal is open, or when the run has ended without it. */
+  /** Resolves when the journal is open and has the queued barriers, or when the run has ended. */
   waitForJournal(): Promise<void> {
     this.#turns.wake();
     return new Promise((resolve) => void this.#readers.push(resolve));
@@ -126,6 +126,7 @@ export class RunLink {
         this.#isSending = false;
         this.#respondedMs = performance.now();
         this.#host.onResponse(watch.stop());
+        if (this.#journal !== undefined && !this.#recorder.hasBarrier) this.wakeReaders();
         this.#turns.wake();
       });
   }

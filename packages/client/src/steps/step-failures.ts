@@ -105,17 +105,21 @@ export class StepFailures {
 
   /** Lets step functions run again if `scope` has answered their failures only with `Snooze` or `RetryLater`. */
   reopen(scope: Scope, error: unknown): void {
-    if (!this.#isPostponement(error)) return;
+    if (this.#isPostponement(error)) this.postpone(scope);
+  }
+
+  /** Reopens the failed step functions after which `scope` has made no call. Returns whether there were any. */
+  postpone(scope: Scope): boolean {
     const answered = [...this.#undecided].filter(({ call }) => call.scope === scope);
     const nested = answered.flatMap((each) => this.#listCauses(thrownBy(each)));
-    for (const { call, remedy, isCaught, error: recorded, attempt } of new Set([
-      ...answered,
-      ...nested,
-    ])) {
-      if (remedy !== 'redrive' || isCaught) continue;
-      const members = `,"error":${stringifyExact(recorded)},"attempt":${attempt},"reopen":true`;
+    const failures = [...new Set([...answered, ...nested])].filter(
+      ({ remedy, isCaught }) => remedy === 'redrive' && !isCaught,
+    );
+    for (const { call, error, attempt } of failures) {
+      const members = `,"error":${stringifyExact(error)},"attempt":${attempt},"reopen":true`;
       this.#recorder.add({ name: call.name, kind: call.kind, members, isBarrier: true });
     }
+    return failures.length > 0;
   }
 
   /** Returns whether the application has asked for another try. A step's own last `RetryLater` does not count. */

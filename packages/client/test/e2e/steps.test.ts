@@ -357,6 +357,17 @@ describe('a durable job', () => {
   });
 
   it.each<[string, Handler<unknown>]>([
+    ['release()', (job) => job.release()],
+    ['an unawaited release()', (job) => void job.release()],
+    ['nack()', (job) => job.nack()],
+  ])('runs a step again if the handler answers its error with %s', async (_name, answer) => {
+    await run((job) =>
+      job.step('a', () => failOnce('a', new Reject('no'))).catch(() => answer(job)),
+    );
+    expect([await result(), log, errors]).toEqual(['a', ['a', 'a'], []]);
+  });
+
+  it.each<[string, Handler<unknown>]>([
     ['the limit is 1048576', (job) => job.step('a', () => 'x'.repeat(1_100_000))],
     ['subtract Date.now()', (job) => job.sleep('a', Date.now())],
     ['"missing"', (job) => job.call('a', 'missing', 1)],

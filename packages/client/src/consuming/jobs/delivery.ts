@@ -75,8 +75,8 @@ export interface DeliveryRecord {
   emit(value: unknown): void;
   progress(value: unknown): Promise<void>;
   ack(content?: AckContent): Promise<void>;
-  /** Sends a settlement. A suspended job is resumed first, which gives it a new lease token. */
-  settle(create: (token: string) => SettlementOf<never>): Promise<void>;
+  /** Sends a settlement. A suspended job is resumed first, which gives it a new lease token. `isRetry` first reopens a failed step. */
+  settle(create: (token: string) => SettlementOf<never>, isRetry?: boolean): Promise<void>;
 }
 
 /** Unlike `instanceof` alone, this also recognizes an error from another realm. */
@@ -458,13 +458,13 @@ export class Delivery<Body = unknown, Result = unknown> {
       ...(delayMs === undefined ? {} : { delayMs: roundDelay(delayMs) }),
       ...(reason === undefined ? {} : { reason: describeFailure(reason) }),
     };
-    return this.#record.settle((token) => ({ kind: 'nack', item: { token, ...item } }));
+    return this.#record.settle((token) => ({ kind: 'nack', item: { token, ...item } }), true);
   }
 
   /** Returns the message to the queue without counting a failure, immediately or after `delayMs`. */
   release(options?: ReleaseOptions): Promise<void> {
     if (options) this.#record.check(() => checkOptions('release()', options, OPTIONS.release));
-    return this.#record.settle((token) => releaseOf(token, options?.delayMs));
+    return this.#record.settle((token) => releaseOf(token, options?.delayMs), true);
   }
 
   /** Moves the message to the dead-letter queue without retrying it. `reason` is a string or a caught error. */
