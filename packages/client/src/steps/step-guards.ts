@@ -7,7 +7,7 @@ import { invalidCall } from '../common/error.ts';
 import { isShortText } from '../common/job-ref.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import { type RecordedStep, type StepJournal, stepKey } from './step-journal.ts';
+import { type RecordedStep, type StepJournal, type StepName, stepKey } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
 
 export interface GuardOptions {
@@ -39,31 +39,40 @@ export function parseGuard(name: string, options: GuardOptions): Guard {
   return { name, before, isRemoved: removed };
 }
 
-/** Returns the record of a call. A signal that has arrived before its wait is none. */
+/** Returns the record of a call, or of the first wait of `job.signals`. A signal that has arrived before its wait is none. */
 function findCall({ steps }: StepJournal, name: string): RecordedStep | undefined {
-  const step =
-    steps.get(stepKey({ name, kind: 'run' })) ?? steps.get(stepKey({ name, kind: 'signal' }));
-  return step?.phase === 'kept' ? undefined : step;
+  const names: StepName[] = [
+    { name, kind: 'run' },
+    { name, kind: 'signal' },
+    { name: `${name}#1`, kind: 'signal' },
+  ];
+  return names
+    .flatMap((each) => steps.get(stepKey(each)) ?? [])
+    .find(({ phase }) => phase !== 'kept');
 }
 
 /** The guards that one run has passed. */
 export class StepGuards {
   readonly #recorder: StepRecorder;
-  /** The added steps that the handler may call, each with whether old code has gone past it. */
-  readonly #added = new Map<string, boolean>();
+  /** The added steps that the handler may call, each with the calls that follow it. */
+  readonly #added = new Map<string, Guard['before']>();
   readonly #removed = new Set<string>();
 
   constructor(recorder: StepRecorder) {
     this.#recorder = recorder;
   }
 
-  isAdded(name: string): boolean {
-    return this.#added.has(name);
+  isAdded(call: StepName): boolean {
+    return this.#findBefore(call) !== undefined;
   }
 
   /** Returns whether later calls were recorded before the result of an added step. */
-  isOvertaken(name: string): boolean {
-    return this.#added.get(name) === true;
+  isOvertaken(journal: StepJournal, call: StepName): boolean {
+    const step = journal.steps.get(stepKey(call));
+    if (step === undefined || step.phase === 'kept') return false;
+    const order = step.phase === 'due' ? Infinity : (step.order ?? Infinity);
+    const before = this.#findBefore(call) ?? [];
+    return before.some((each) => (findCall(journal, each)?.after ?? Infinity) < order);
   }
 
   /** Returns whether the handler should make the call. */
@@ -74,12 +83,15 @@ export class StepGuards {
       if (step === undefined) this.#recordPlaceholder(name, isStrict);
       return step !== undefined;
     }
-    const later = before.flatMap((each) => findCall(journal, each) ?? []);
-    if (step === undefined && later.length > 0) return false;
-    const order = step?.phase === 'due' ? Infinity : (step?.order ?? Infinity);
-    const isOvertaken = later.some(({ after = Infinity }) => after < order);
-    this.#added.set(name, isOvertaken);
+    if (step === undefined && before.some((each) => findCall(journal, each))) return false;
+    this.#added.set(name, before);
     return true;
+  }
+
+  /** The guard of a signal queue covers all its waits. */
+  #findBefore({ name, kind }: StepName): Guard['before'] | undefined {
+    const queue = kind === 'signal' ? name.replace(/#\d+$/, '') : name;
+    return this.#added.get(name) ?? this.#added.get(queue);
   }
 
   #recordPlaceholder(name: string, isStrict: boolean): void {
