@@ -66,6 +66,8 @@ export interface ExecutionHost {
    * the handler has settled the job itself.
    */
   checkLease(): 'held' | 'unconfirmed' | 'overdue' | 'lost' | 'settled';
+  /** Returns the time at which `extendForMs` ends the extensions of the lease. */
+  findLeaseLimit(): number;
   /** Asks the cluster whether the lease is held. Never rejects. */
   confirmLease(): Promise<void>;
   onLeaseLost(error: RrmqError): void;

@@ -464,6 +464,12 @@ describe('a job whose steps a deploy has changed', () => {
     expect([await topic.waitFor(id), log]).toEqual(['done', ['charge']]);
   });
 
+  it('records its conflict before extendForMs lets the lease expire', async () => {
+    await deploy({}, { leaseMs: 1500, extendForMs: 300 });
+    await until('an error', () => errors.length > 0);
+    expect(errors).toMatchObject([{ code: 'step-conflict' }]);
+  });
+
   it('keeps the matching with which it has begun', async () => {
     await deploy({ strictSteps: false }, {});
     expect([await result(), log]).toEqual(['done', ['charge', 'charge-card']]);

@@ -191,6 +191,11 @@ export class LeaseExtender {
       : this.#onPeriodicExtension(record, result);
   }
 
+  /** Returns the time after which a delivery's lease is no longer extended. */
+  findLimit({ lease }: JobRecord): number {
+    return (lease?.sinceMs ?? Infinity) + this.#options.extendForMs;
+  }
+
   /** Counts `extendForMs` from now. */
   restart(record: JobRecord): void {
     const { lease } = record;

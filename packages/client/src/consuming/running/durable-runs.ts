@@ -197,6 +197,10 @@ class RunHost implements ExecutionHost {
     return nowMs < lease.certainMs ? 'held' : 'unconfirmed';
   }
 
+  findLeaseLimit(): number {
+    return this.#leases.extender.findLimit(this.#record);
+  }
+
   confirmLease(): Promise<void> {
     return this.#leases.extender.verify(this.#record);
   }
