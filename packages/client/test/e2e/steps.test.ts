@@ -372,6 +372,7 @@ describe('a durable job', () => {
     ['subtract Date.now()', (job) => job.sleep('a', Date.now())],
     ['"missing"', (job) => job.call('a', 'missing', 1)],
     ['outside the step', (job) => job.step('a', () => job.publish(topic, 1))],
+    ['which the SDK uses', (job) => job.step('rrmq:conflict:1', () => 1)],
     ['{ removed: true }', (job) => job.guard('a', { before: 'b', removed: true })],
     [
       '2000',
