@@ -93,7 +93,7 @@ def test_the_snippets_print_what_they_claim(cluster: Cluster, page: str) -> None
 
 def load_durable_handler(name: str, **helpers: object) -> Any:
     page = (ROOT / "docs/guides/durable-steps.md").read_text()
-    [source] = re.findall(rf"^def {name}\(.*?\n\n\n", page, re.S | re.M)
+    [source] = re.findall(rf"^def {name}\(.*?(?=\n\n\n|^```)", page, re.S | re.M)
     scope = {"rrmq": rrmq, "timedelta": timedelta, **helpers}
     exec(source, scope)
     return scope[name]
@@ -116,6 +116,25 @@ def test_the_order_example_refunds_after_the_last_retry() -> None:
     fulfill = load_durable_handler("fulfill", charge=calls.append, ship=ship, refund=calls.append)
     assert run_handler(fulfill, max_failures=3).state == "dead"
     assert [calls.index(key) for key in calls] == [0, 1, 1, 1, 4]
+
+
+def test_the_guard_example_continues_a_job_that_retries_the_removed_step(
+    cluster: Cluster, topic: rrmq.Topic
+) -> None:
+    def old(job: rrmq.Job) -> None:
+        job.step("reserve", str)
+        job.step("notify", postpone)
+
+    def postpone() -> None:
+        raise rrmq.RetryLater(1)
+
+    with topic.start(old, idle=0):
+        id = topic.publish(1).id
+        cluster.wait_for_state(topic.name, id, "waiting")
+    calls: list[object] = []
+    with topic.start(load_durable_handler("prepare", reserve=str, check=str, notify=calls.append)):
+        until(lambda: calls)
+    assert [each["name"] for each in topic.steps(id)][:2] == ["reserve", "notify"]
 
 
 def test_the_main_guides_show_python() -> None:
