@@ -37,12 +37,15 @@ describe('a step', () => {
   });
 
   it('shows that it is strict, unless the upgrade is not finalized', async () => {
-    const steps = [{ ...RUN, after: 0, strict: true }];
+    const record = async (calls: JobCalls) => {
+      const body = { token: await leaseNew(calls), steps: [{ ...RUN, after: 0 }] };
+      await calls.ok('POST', 'topics/orders/steps', body, { Prefer: 'steps=strict' });
+    };
     await using t = await JobCalls.start();
-    await t.record(await leaseNew(t), steps);
+    await record(t);
     expect(await listSteps(t)).toMatchObject({ steps: [{ strict: true }] });
     await using older = await JobCalls.start({}, {}, FEATURES.strictSteps - 1);
-    await older.record(await leaseNew(older), steps);
+    await record(older);
     expect(await listSteps(older)).toMatchObject({
       steps: [expect.not.objectContaining({ strict: true })],
     });

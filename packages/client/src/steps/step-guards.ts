@@ -76,11 +76,11 @@ export class StepGuards {
   }
 
   /** Returns whether the handler should make the call. */
-  decide(journal: StepJournal, { name, before, isRemoved }: Guard, isStrict: boolean): boolean {
+  decide(journal: StepJournal, { name, before, isRemoved }: Guard): boolean {
     const step = findCall(journal, name);
     if (step?.guarded === 'removed') return false;
     if (isRemoved) {
-      if (step === undefined) this.#recordPlaceholder(name, isStrict);
+      if (step === undefined) this.#recordPlaceholder(name);
       return step !== undefined;
     }
     if (step === undefined && before.some((each) => findCall(journal, each))) return false;
@@ -94,10 +94,10 @@ export class StepGuards {
     return this.#added.get(name) ?? this.#added.get(queue);
   }
 
-  #recordPlaceholder(name: string, isStrict: boolean): void {
+  #recordPlaceholder(name: string): void {
     if (this.#removed.has(name)) return;
     this.#removed.add(name);
-    const members = `,"guarded":"removed"${isStrict ? ',"strict":true' : ''}`;
+    const members = ',"guarded":"removed"';
     this.#recorder.add({ name, kind: 'run', members, isBarrier: true });
   }
 }

@@ -61,7 +61,6 @@ const WITHIN = 'Name of the step whose function made this call.';
 
 const BEHIND = 'the handler made this call while it had yet to repeat calls of an earlier run.';
 
-const STRICT = 'the handler refuses calls that differ from the recorded steps.';
 const GUARDED =
   'Lets a handler without this step ignore it (`added`), or says that the step is a placeholder for a call that the handler has skipped (`removed`).';
 
@@ -70,7 +69,7 @@ const RESULT_RANK = `The position at which the handler receives the result. By d
 const rankValue = wholeNumber(0, COUNT_MAX * RANKS_PER_ORDER);
 
 /** The optional fields that every kind of step accepts. */
-const SHARED_FIELDS = ['after', 'within', 'behind', 'rank', 'strict', 'guarded'];
+const SHARED_FIELDS = ['after', 'within', 'behind', 'rank', 'guarded'];
 
 /** The other optional fields that each kind of step accepts. */
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
@@ -117,10 +116,6 @@ export const stepUpdateSchema = strictObject({
   behind: [
     onlyTrue,
     `Says that ${BEHIND} A step keeps it from the record that gives it its \`after\`.`,
-  ],
-  strict: [
-    onlyTrue,
-    `Says that ${STRICT} A step gets it like \`behind\`. It is dropped until the cluster has version 25.`,
   ],
   guarded: [oneOf(guards).exactOptional(), `${GUARDED} A step gets it like \`behind\`.`],
   rank: [
@@ -223,7 +218,7 @@ export const jobStepSchema = object({
   after: [integer.exactOptional(), AFTER],
   within: [anyString.exactOptional(), WITHIN],
   behind: [onlyTrue, `Present if ${BEHIND}`],
-  strict: [onlyTrue, `Present if ${STRICT}`],
+  strict: [onlyTrue, 'Present if the call was recorded with `Prefer: steps=strict`.'],
   guarded: [z.enum(guards).exactOptional(), GUARDED],
   rank: [
     object({

@@ -162,11 +162,11 @@ export const stepEndpoints = {
     path: '/v1/topics/:topic/steps',
     title: 'Record steps',
     summary: 'Atomically records durable steps of a leased job, and can suspend the job.',
-    notes: `Steps are matched by name. A \`run\`, \`call\` or \`sleep\` follows the job when an operator redrives or moves it, but the handler of a dead-letter topic has its own names. A signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nA retrying \`run\` whose name starts with \`${CONFLICT_STEP_PREFIX}\` says that the job waits for a worker whose handler matches its steps. The cluster lists that as a problem.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
+    notes: `Steps are matched by name. A \`run\`, \`call\` or \`sleep\` follows the job when an operator redrives or moves it, but the handler of a dead-letter topic has its own names. A signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nWith \`Prefer: steps=strict\`, the steps that get their \`after\` or \`guarded\` from this request are marked \`strict\`. The mark tells later workers to refuse calls that differ from the recorded steps. The cluster ignores the preference below version 25.\n\nA retrying \`run\` whose name starts with \`${CONFLICT_STEP_PREFIX}\` says that the job waits for a worker whose handler matches its steps. The cluster lists that as a problem.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
     access: 'receive',
     answeredBy: 'leader',
     safeToRepeat: true,
-    parameters: ['worker', 'timeoutMs'],
+    parameters: ['worker', 'prefer', 'timeoutMs'],
     body: recordStepsBodySchema,
     replies: { 200: recordedSchema },
     errors: [
@@ -209,7 +209,7 @@ export const stepEndpoints = {
     access: 'receive',
     answeredBy: 'leader',
     safeToRepeat: true,
-    parameters: ['worker', 'timeoutMs'],
+    parameters: ['worker', 'prefer', 'timeoutMs'],
     body: stepBatchSchema,
     replies: {
       200: object({

@@ -35,8 +35,8 @@ class Guards:
         self._added: dict[str, Guard] = {}
         self._removed: set[str] = set()
 
-    def evaluate(self, journal: Journal, guard: Guard, *, is_strict: bool) -> bool:
-        """Returns whether to make the call. `is_strict` says whether a new step must be marked strict."""
+    def evaluate(self, journal: Journal, guard: Guard) -> bool:
+        """Returns whether to make the call."""
         name = guard.name
         step = _find(journal, name)
         if step and step.is_placeholder:
@@ -47,9 +47,7 @@ class Guards:
         if step is None and name not in self._removed:
             self._removed.add(name)
             # Without a placeholder, older code would make the call in the middle of the recorded steps.
-            fields = {"name": name, "kind": "run", "guarded": "removed"} | (
-                {"strict": True} if is_strict else {}
-            )
+            fields = {"name": name, "kind": "run", "guarded": "removed"}
             self._outbox.add(Update(Call(name, "run", lambda _: None, self._root, 0), "mark", encode(fields)))
         return step is not None
 
