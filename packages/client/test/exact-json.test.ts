@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { parseExact, stringifyExact } from '../src/messages/exact-json.ts';
+import { parseExact, stringifyExact } from '../src/common/exact-json.ts';
 import { encodeJson } from '../src/transport/body-json.ts';
 
 describe('parseExact', () => {

@@ -1,5 +1,5 @@
 /** Tells the author of a failing handler about `bigint` values, because they depend on the data and so escape most tests. */
-import type { ValueParser } from '../messages/exact-json.ts';
+import type { ValueParser } from '../common/exact-json.ts';
 import { emitWarning } from '../platform/runtime.ts';
 import { describeFailure } from './failure-text.ts';
 import { classNameOf, isSnooze } from './handler-errors.ts';

@@ -1,5 +1,5 @@
 import { FAILURE_REASON_BYTES_MAX } from '@rrmq/contract';
-import { stringifyExact } from '../messages/exact-json.ts';
+import { stringifyExact } from '../common/exact-json.ts';
 import { decodeUtf8, encodeUtf8, utf8Length } from '../platform/bytes.ts';
 
 /** Maximum number of errors to describe, including causes. With more, too little of each would fit in a reason. */

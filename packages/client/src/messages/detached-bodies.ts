@@ -1,7 +1,7 @@
 import { type DeliveryBody, encodeLengthLine } from '@rrmq/contract/internal';
+import type { Parse } from '../common/exact-json.ts';
 import { concatBytes, decodeUtf8, encodeBase64, encodeUtf8 } from '../platform/bytes.ts';
 import { parseJson } from '../transport/reply.ts';
-import type { Parse } from './exact-json.ts';
 
 /** A delivery's position in a batch of messages that were leased together under one token. */
 export interface RunPosition {

@@ -1,4 +1,4 @@
-import { stringifyExact } from '../messages/exact-json.ts';
+import { stringifyExact } from '../common/exact-json.ts';
 import type { RaceFailure } from './operations.ts';
 import type { RaceLosers } from './race-losers.ts';
 import type { Scope, StepCall } from './step-call.ts';

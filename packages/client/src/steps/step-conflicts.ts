@@ -9,7 +9,6 @@ import { reasonOf } from '../common/error.ts';
 import { propertyOf } from '../handlers/failure-text.ts';
 import { Reject, Snooze } from '../handlers/handler-errors.ts';
 import type { ExecutionHost } from './execution-host.ts';
-import type { RunLink } from './run-link.ts';
 import { type RecordedStep, type StepJournal, countFailures } from './step-journal.ts';
 import { planRetry } from './step-policy.ts';
 import type { StepRecorder } from './step-recorder.ts';
@@ -32,6 +31,12 @@ interface Wait {
   readonly since: string | undefined;
   readonly delayMs: number;
   state: 'recording' | 'recorded' | 'over';
+}
+
+/** The part of `RunLink` that sends a conflict. */
+interface Link {
+  send(journal: StepJournal): void;
+  start(request: () => Promise<unknown>): void;
 }
 
 const isConflictStep = ({ key }: RecordedStep): boolean =>
@@ -81,7 +86,7 @@ export class StepConflicts {
    * Takes the next step toward suspending the job. Returns the error to settle the job with, or
    * `undefined` if a request is in flight. A release has no effect once the job is suspended.
    */
-  advance(journal: StepJournal, link: RunLink, error: unknown): unknown {
+  advance(journal: StepJournal, link: Link, error: unknown): unknown {
     const wait = this.#wait;
     if (wait === undefined) {
       const steps = [...journal.steps.values()].filter(isConflictStep);

@@ -1,3 +1,4 @@
+import { parseExact, stringifyExact } from '../common/exact-json.ts';
 /** Converts errors to and from their recorded form. A handler sees only restored errors, so every run sees the same. */
 import {
   describeFailure,
@@ -7,7 +8,6 @@ import {
 } from '../handlers/failure-text.ts';
 import { Reject, RetryLater, classNameOf } from '../handlers/handler-errors.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
-import { parseExact, stringifyExact } from '../messages/exact-json.ts';
 import { encodeResult } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
 import { utf8Length } from '../platform/bytes.ts';

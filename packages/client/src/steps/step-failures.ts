@@ -1,6 +1,6 @@
+import { stringifyExact } from '../common/exact-json.ts';
 import { withCauses } from '../handlers/failure-text.ts';
 import { Reject, classNameOf, isExpected, isSnooze } from '../handlers/handler-errors.ts';
-import { stringifyExact } from '../messages/exact-json.ts';
 import type { FailedRace, FailedRaces } from './failed-races.ts';
 import type { Scope, StepCall } from './step-call.ts';
 import { type StepError, firstLineOf, recordChildError, restoreError } from './step-errors.ts';

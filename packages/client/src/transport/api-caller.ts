@@ -9,9 +9,9 @@ import {
 import { BYTES_CODING, HOLD, listsBytesCoding } from '@rrmq/contract/internal';
 import { rootRoutes, routes, topicNameProblem } from '../common/api-schemas.ts';
 import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
+import { ValueParser } from '../common/exact-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
-import { ValueParser } from '../messages/exact-json.ts';
 import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';

@@ -1,5 +1,5 @@
 import { asSentence, hasCode, RrmqError } from '../common/error.ts';
-import { stringifyWith } from '../messages/exact-json.ts';
+import { stringifyWith } from '../common/exact-json.ts';
 
 /**
  * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or

@@ -10,7 +10,7 @@ import {
 import { outcomeOfStatus } from '@rrmq/contract/internal';
 import { isProblemCode, parseProblem, parseRootBody, replyParser } from '../common/api-schemas.ts';
 import { asSentence, RrmqError } from '../common/error.ts';
-import type { Parse } from '../messages/exact-json.ts';
+import type { Parse } from '../common/exact-json.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';
 
 export interface ReplyBody {
