@@ -223,7 +223,7 @@ describe('cluster changes', () => {
   it.each([
     ['would-lose-quorum', 1, 'Restart the nodes that are down'],
     ['unauthorized', 1, '--token-file'],
-    ['admin-token-required', 1, "on the node's machine"],
+    ['admin-token-required', 1, "on the leader's machine"],
     ['unknown-member', 1, 'rrmq cluster status'],
   ] as const)('on the error %s, exit with %i and a hint', async (problem, code, next) => {
     node.v1 = () => problem;
