@@ -139,3 +139,12 @@ it('a subscription refuses a pattern that would match other integers', async () 
   const match = { body: { id: [VALUE.id] } };
   await expect(client.topics.subscribe('a', 'b', { match })).rejects.toThrow('nearby integers');
 });
+
+it.each(['key', 'dedupId'])('a bigint as %s gets the same error as a number', async (name) => {
+  const topic = await createTopic();
+  for (const value of [7, VALUE.id])
+    await expect(topic.publish(1, { [name]: value })).rejects.toMatchObject({
+      code: 'invalid-body',
+      message: expect.stringContaining(name),
+    });
+});
