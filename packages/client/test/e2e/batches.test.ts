@@ -362,14 +362,11 @@ describe('each job of a batch', () => {
     expect(active).toEqual([undefined, spans[3]?.spanContext().spanId]);
   });
 
-  it('ends with the callback of a handler that takes one', async () => {
+  it('stays in its topic if the handler takes a callback', async () => {
     const topic = await createTopic([0, 1], NO_RETRIES);
-    topic.consumeBatch(
-      (_jobs, done?: (error: Error) => void) => setTimeout(() => done?.(broken), 5),
-      QUIET,
-    );
-    await queue.idle();
-    expect(await readStats()).toMatchObject({ acked: 0, failed: 2 });
+    const handler = (_jobs: unknown, done?: () => void) => done?.();
+    expect(() => topic.consumeBatch(handler, QUIET)).toThrow('declares a second parameter');
+    expect(await readStats()).toMatchObject({ ready: 2 });
   });
 });
 

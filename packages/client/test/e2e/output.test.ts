@@ -507,7 +507,7 @@ describe('large results', () => {
       if (job.body === 'child') return MEGABYTE;
       for (const each of range(67)) await job.step(`s${each}`, () => MEGABYTE);
       const last =
-        job.id === id ? job.step('last', () => MEGABYTE) : job.call('child', topic, 'child');
+        job.redrives === 0 ? job.step('last', () => MEGABYTE) : job.call('child', topic, 'child');
       return last.catch(() => job.step('refund', () => refunds++));
     });
     expect(await topic.message(id)).toMatchObject({ death: { reason: 'rejected' } });
