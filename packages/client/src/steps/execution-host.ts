@@ -66,7 +66,7 @@ export interface ExecutionHost {
    * the handler has settled the job itself.
    */
   checkLease(): 'held' | 'unconfirmed' | 'overdue' | 'lost' | 'settled';
-  /** Returns the time at which `extendForMs` ends the extensions of the lease. */
+  /** Returns the time by which a run must end, because `extendForMs` lets its lease expire soon after. */
   findLeaseLimit(): number;
   /** Asks the cluster whether the lease is held. Never rejects. */
   confirmLease(): Promise<void>;

@@ -471,6 +471,23 @@ describe('a job whose steps a deploy has changed', () => {
     expect(errors).toMatchObject([{ code: 'step-conflict' }]);
   });
 
+  it('is not mistaken for one whose slow work outlasts extendForMs but not the lease', async () => {
+    await topic.publish('parent', JOB);
+    topic.consume(
+      async (job) => {
+        await Promise.all([
+          new Promise((resolve) => setTimeout(resolve, 100)).then(() => job.step('a', () => 1)),
+          job.step('b', () => until('step a', async () => (await topic.steps(JOB)).length > 0)),
+        ]);
+        if (log.push('run') === 1) throw new Snooze(0);
+        return 'done';
+      },
+      { onError, extendForMs: 0 },
+    );
+    await until('an outcome', () => log.length + errors.length > 1);
+    expect([errors, log]).toEqual([[], ['run', 'run']]);
+  });
+
   it('keeps the matching with which it has begun', async () => {
     await deploy({ strictSteps: false }, {});
     expect([await result(), log]).toEqual(['done', ['charge', 'charge-card']]);

@@ -33,6 +33,9 @@ const THREAD_SHARE = 0.5;
 /** Maximum fraction of a lease that is assumed to have elapsed by the time the delivery arrives. */
 const LATE_SHARE = 0.2;
 
+/** Fraction of a job's last lease that is left for the requests that suspend the job. */
+const RESERVE_SHARE = 0.4;
+
 /**
  * In batches of at least this size, a delivery is discarded as soon as it is acked, and recreated from the receive
  * response if the ack fails. Keeping deliveries until their acks complete adds about 50% to garbage collection work. In
@@ -191,9 +194,11 @@ export class LeaseExtender {
       : this.#onPeriodicExtension(record, result);
   }
 
-  /** Returns the time after which a delivery's lease is no longer extended. */
+  /** Returns the time after which a delivery's lease is about to expire, and is no longer extended. */
   findLimit({ lease }: JobRecord): number {
-    return (lease?.sinceMs ?? Infinity) + this.#options.extendForMs;
+    if (lease === undefined) return Infinity;
+    const reserveMs = this.#leaseMs * RESERVE_SHARE;
+    return Math.max(lease.sinceMs + this.#options.extendForMs, lease.endsMs - reserveMs);
   }
 
   /** Counts `extendForMs` from now. */
