@@ -148,3 +148,17 @@ it.each(['key', 'dedupId'])('a bigint as %s gets the same error as a number', as
       message: expect.stringContaining(name),
     });
 });
+
+it('a bigint is a valid key if the application converts it to JSON as text', async () => {
+  const topic = await createTopic();
+  const key: unknown = VALUE.id;
+  Reflect.set(BigInt.prototype, 'toJSON', function (this: bigint) {
+    return String(this);
+  });
+  try {
+    const { id } = await topic.publish(1, { key: key as string });
+    expect((await topic.message(id)).key).toBe('1234567890123456789');
+  } finally {
+    Reflect.deleteProperty(BigInt.prototype, 'toJSON');
+  }
+});
