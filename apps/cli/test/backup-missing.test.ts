@@ -90,21 +90,24 @@ it('finds a job that has since moved to the dead-letter topic', async () => {
 });
 
 it('predicts the jobs that deduplication drops', async () => {
-  await run('topic create orders --dedup 1h; publish orders recent --dedup-id a');
+  await run('topic create orders --dedup 1h; publish orders done --dedup-id d');
+  await run('publish orders recent --dedup-id a');
   await run('publish orders taken --dedup-id b --dedup-until finished');
   await run('publish orders free --dedup-id c --dedup-until finished');
-  await run(`backup save ${backup}; topic purge orders --yes`);
+  await run(`backup save ${backup}`);
+  await (await receiveOne()).ack();
+  await run('topic purge orders --yes');
   await run('publish orders again --dedup-id b --dedup-until finished');
 
   const { out, err } = await findMissing();
 
-  expect(err).toContain('The deduplication window would drop 1 job');
+  expect(err).toContain('The deduplication window may drop 2 jobs');
   expect(err).toContain('Deduplication would drop 1 job');
   await real.run(['publish', 'orders', '--messages'], { stdin: [out] });
-  expect(await real.bodies('orders')).toEqual(['again', 'free']);
+  expect(await real.bodies('orders')).toEqual(['again', 'recent', 'free']);
 
   await run('topic delete orders --yes; topic create orders --dedup 1h');
-  expect((await findMissing()).err).not.toContain('would drop');
+  expect((await findMissing()).err).not.toMatch(/(may|would) drop/);
 });
 
 it('suggests --until if the backup is newer than the mistake', async () => {

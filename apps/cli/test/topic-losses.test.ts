@@ -142,7 +142,8 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
   it.each([
     ['--dead-retention-messages 0', { deadRetention: { maxMessages: 0 } }, 'dead', 'deletes 3'],
     ['--dead-retention 1m', { deadRetention: { maxAgeMs: 60_000 } }, 'dead', 'deletes up to 3'],
-    ['--on-expiry discard', { onExpiry: 'discard' }, 'waiting', 'deletes up to 3'],
+    // A job that has begun a child never expires.
+    ['--on-expiry discard', { onExpiry: 'discard' }, 'waiting', undefined],
   ] as const)('counts the live children that go with %s', async (flags, after, state, counted) => {
     const [name, children] = [`t${++count}`, `t${++count}`];
     await real.client.topics.create(name, { retention });
@@ -161,7 +162,8 @@ describe.each(['topic set', 'apply'])('rrmq %s', (command) => {
     }
     await consumer.stop();
     const { err } = await change(name, [flags, {}, after], '--dry-run');
-    expect(err).toContain(`This also ${counted} child jobs in "${children}".`);
+    const warning = expect.stringContaining(`This also ${counted} child jobs in "${children}".`);
+    expect(err).toEqual(counted === undefined ? '' : warning);
   });
 
   it('asks before drop-oldest starts to enforce a limit that the topic already exceeds', async () => {

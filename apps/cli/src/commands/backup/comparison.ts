@@ -126,13 +126,13 @@ export class Comparison {
     if (this.#inWindow > 0) {
       warn(
         io,
-        `The deduplication window would drop ${formatJobs(this.#inWindow)} of the list. Publish after ${formatInstant(new Date(this.#windowEndMs))}, or remove "dedupId" from those lines.`,
+        `The deduplication window may drop ${formatJobs(this.#inWindow)} of the list. It drops a job that has completed since the backup, and a deleted job that has kept its ID, as with dedupStrict or the outbox. To run those too, publish after ${formatInstant(new Date(this.#windowEndMs))}, or remove "dedupId" from their lines.`,
       );
     }
     if (this.#taken > 0) {
       warn(
         io,
-        `Deduplication would drop ${formatJobs(this.#taken)} of the list, because another job in the topic has the same "dedupId".`,
+        `Deduplication would drop ${formatJobs(this.#taken)} of the list, because another job in the topic has the same "dedupId". If that job is a dead letter, the publish can fail instead.`,
       );
     }
   }
