@@ -84,9 +84,13 @@ describe('a store with every kind of row', () => {
     const [first, second, third] = [restored, again, machine].map((each) => playOut(each));
     expect(first).toEqual(second);
     expect(portrait(again)).toEqual(portrait(restored));
-    // Only the newest version counts the data of jobs.
+    // Only the newest version counts the data of jobs, and starts the job counters when a purge frees a dedup ID.
+    const unused = { completed: 0, completedBytes: 0, waiting: 0 };
     for (const topic of machine.topics())
-      expect({ ...restored.stats(topic), jobData: undefined }).toEqual(machine.stats(topic));
+      expect({ ...unused, ...restored.stats(topic), jobData: undefined }).toEqual({
+        ...unused,
+        ...machine.stats(topic),
+      });
     expect(restored.topics()).toEqual(machine.topics());
     expect(JSON.stringify(first).length).toBeGreaterThan(1000);
     expect(JSON.stringify(third).length).toBeGreaterThan(1000);
