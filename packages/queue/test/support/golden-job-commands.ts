@@ -601,6 +601,9 @@ const version25: Row[] = [
   ],
 ];
 
+/** The commands and flags of cluster version 26. Add rows but never change one. */
+const version26: Row[] = [];
+
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {
   8: version8,
@@ -622,4 +625,5 @@ export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> =
   23: version23,
   24: version24,
   25: version25,
+  26: version26,
 };

@@ -22,6 +22,7 @@ const RELEASES: readonly { readonly commit: string; readonly version: number }[]
   { commit: '419c688c', version: 21 },
   { commit: '75e43d2f', version: 23 },
   { commit: 'ed605ca7', version: 24 },
+  { commit: '25876392', version: 25 },
 ];
 
 /** The working tree defines the newest version until a release has it. */
