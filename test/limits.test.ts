@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import * as contract from '../packages/contract/src/limits.ts';
+import * as contract from '../packages/contract/src/schemas/limits.ts';
 import * as queue from '../packages/queue/src/limits.ts';
 import { TOKEN_BYTES } from '../packages/queue/src/message/lease-token.ts';
 

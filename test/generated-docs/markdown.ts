@@ -1,5 +1,9 @@
-import { errorCodes, isErrorCode } from '../../packages/contract/src/error-codes.ts';
-import { headers } from '../../packages/contract/src/headers.ts';
+import { errorCodes, isErrorCode } from '../../packages/contract/src/errors/error-codes.ts';
+import {
+  type ProblemCode,
+  isProblemCode,
+  problemCodes,
+} from '../../packages/contract/src/errors/problems.ts';
 import { nameOfRef } from '../../packages/contract/src/openapi/components.ts';
 import {
   type Example,
@@ -14,11 +18,7 @@ import {
   type Place,
   placesOf,
 } from '../../packages/contract/src/openapi/specification.ts';
-import {
-  type ProblemCode,
-  isProblemCode,
-  problemCodes,
-} from '../../packages/contract/src/problems.ts';
+import { headers } from '../../packages/contract/src/schemas/headers.ts';
 
 /** Renders the OpenAPI document as Markdown, with endpoints grouped by tag and followed by the error codes. */
 export function markdownReference(document: OpenApiDocument): string {

@@ -1,13 +1,13 @@
 // Renders the contract's tables of topic settings and message options.
 import { rateSchema } from '../../packages/contract/src/calls/topic-body.ts';
-import { fieldDescriptions } from '../../packages/contract/src/fields.ts';
-import * as api from '../../packages/contract/src/limits.ts';
-import { MESSAGE_OPTIONS } from '../../packages/contract/src/message-options.ts';
+import { MESSAGE_OPTIONS } from '../../packages/contract/src/messages/message-options.ts';
+import { fieldDescriptions } from '../../packages/contract/src/schemas/fields.ts';
+import * as api from '../../packages/contract/src/schemas/limits.ts';
 import {
   TOPIC_SETTINGS,
   type TopicSetting,
   topicSettings,
-} from '../../packages/contract/src/topic-settings.ts';
+} from '../../packages/contract/src/topics/topic-settings.ts';
 import { table } from './markdown.ts';
 import { count, duration, size } from './units.ts';
 

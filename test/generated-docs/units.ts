@@ -1,5 +1,5 @@
 // Formats the numbers of the generated tables.
-import { sizeText } from '../../packages/contract/src/sizes.ts';
+import { sizeText } from '../../packages/contract/src/text/sizes.ts';
 
 const DAY_MS = 86_400_000;
 const TIME_UNITS = Object.entries({

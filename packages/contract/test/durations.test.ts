@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { durationText, readDuration, readRate } from '../src/durations.ts';
+import { durationText, readDuration, readRate } from '../src/text/durations.ts';
 
 it.each([
   ['0', 0],

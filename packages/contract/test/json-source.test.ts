@@ -4,7 +4,7 @@ import {
   exportedBodyFields,
   jsonMembers,
   propertySource,
-} from '../src/json-source.ts';
+} from '../src/text/json-source.ts';
 
 it.each([
   ['{"body":9007199254740993}', '9007199254740993'],

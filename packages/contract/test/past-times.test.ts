@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { readPastTime } from '../src/past-times.ts';
+import { readPastTime } from '../src/text/past-times.ts';
 
 const NOW = new Date('2027-01-20T15:30');
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { readSize, sizeText } from '../src/sizes.ts';
+import { readSize, sizeText } from '../src/text/sizes.ts';
 
 it.each([
   ['500', 500, '500 B'],

@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { FILTER_PARAMETERS, v1Parameters } from '../http/parameters.ts';
 import {
   anyString,
   integer,
@@ -9,9 +10,8 @@ import {
   shortText,
   strictObject,
   wholeNumber,
-} from '../fields.ts';
-import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../limits.ts';
-import { FILTER_PARAMETERS, v1Parameters } from '../parameters.ts';
+} from '../schemas/fields.ts';
+import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../schemas/limits.ts';
 import { cascadeFields } from './cascades.ts';
 import { messageIdsSchema } from './messages.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { anyString, integer, object } from '../fields.ts';
+import { anyString, integer, object } from '../schemas/fields.ts';
 
 /** The fields in which a delete, a reject or a redrive counts the jobs that it takes with it. */
 export const cascadeFields = {

@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
 import { FEATURES } from '../features/features.ts';
-import { anyBoolean, anyString, integer, object, strictObject } from '../fields.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { anyBoolean, anyString, integer, object, strictObject } from '../schemas/fields.ts';
 
 /** The endpoints under `/v1/cluster` and their bodies. Unknown fields in their request bodies are ignored. */
 

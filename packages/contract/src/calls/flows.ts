@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
 import {
   allMessageStates,
   anyString,
@@ -10,14 +10,14 @@ import {
   strictObject,
   timeSchema,
   wholeNumber,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   FLOW_DEPENDENCIES_MAX,
   FLOW_RETENTION_MS_DEFAULT,
   FLOW_RETENTION_MS_MAX,
   MESSAGES_PER_CALL_MAX,
   STEP_NAME_BYTES_MAX,
-} from '../limits.ts';
+} from '../schemas/limits.ts';
 import { cascadeFields } from './cascades.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 

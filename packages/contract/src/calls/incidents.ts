@@ -1,7 +1,14 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
-import { anyBoolean, anyString, integer, nextCursor, object, timeSchema } from '../fields.ts';
-import { FILTER_PARAMETERS } from '../parameters.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { FILTER_PARAMETERS } from '../http/parameters.ts';
+import {
+  anyBoolean,
+  anyString,
+  integer,
+  nextCursor,
+  object,
+  timeSchema,
+} from '../schemas/fields.ts';
 import { flowPageSchema } from './flows.ts';
 import { peekedSchema } from './messages.ts';
 import { deadReasonFields } from './observations.ts';

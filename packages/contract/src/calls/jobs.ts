@@ -1,5 +1,5 @@
-import type { V1Endpoint } from '../endpoint.ts';
-import { anyString, object, strictObject } from '../fields.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { anyString, object, strictObject } from '../schemas/fields.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import { INVOICE, progressBodySchema, settlingEndpoints, singleToken } from './settling.ts';
 

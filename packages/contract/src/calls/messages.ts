@@ -1,5 +1,9 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { FILTER_PARAMETERS } from '../http/parameters.ts';
+import { MESSAGE_OPTIONS } from '../messages/message-options.ts';
+import { responseRetryFields } from '../messages/retries.ts';
+import { typedAttributesField } from '../messages/typed-attributes.ts';
 import {
   allMessageStates,
   anyString,
@@ -10,12 +14,8 @@ import {
   strictObject,
   timeSchema,
   wholeNumber,
-} from '../fields.ts';
-import { MESSAGES_PER_CALL_MAX } from '../limits.ts';
-import { MESSAGE_OPTIONS } from '../message-options.ts';
-import { FILTER_PARAMETERS } from '../parameters.ts';
-import { responseRetryFields } from '../retries.ts';
-import { typedAttributesField } from '../typed-attributes.ts';
+} from '../schemas/fields.ts';
+import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { cascadeFields } from './cascades.ts';
 import { checkMessage, requestFields } from './publishing.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';

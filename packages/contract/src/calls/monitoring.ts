@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
-import { anyBoolean, anyString, integer, object, timeSchema } from '../fields.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { anyBoolean, anyString, integer, object, timeSchema } from '../schemas/fields.ts';
 import { type ClusterVersionView, type MemberView, clusterViewSchema } from './cluster.ts';
 
 /** An event recorded by a node. Each kind has additional fields, as in `GET /v1/cluster/events`. */

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
 import {
   anyString,
   integer,
@@ -8,8 +8,8 @@ import {
   shortText,
   timeSchema,
   wholeNumber,
-} from '../fields.ts';
-import { TOPIC_NAME_BYTES_MAX } from '../limits.ts';
+} from '../schemas/fields.ts';
+import { TOPIC_NAME_BYTES_MAX } from '../schemas/limits.ts';
 
 /** `POST /v1/topics/{topic}/moves` */
 const startMoveBodySchema = partialObject({

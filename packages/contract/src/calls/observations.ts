@@ -1,6 +1,6 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
-import { anyBoolean, anyString, integer, object, timeSchema } from '../fields.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { anyBoolean, anyString, integer, object, timeSchema } from '../schemas/fields.ts';
 
 const workerSchema = object({
   name: [anyString, "The `RRMQ-Worker` header, or the worker's address if it sends none."],

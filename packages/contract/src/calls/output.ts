@@ -1,13 +1,13 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
-import { integer, object, strictObject, wholeNumber } from '../fields.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { integer, object, strictObject, wholeNumber } from '../schemas/fields.ts';
 import {
   OUTPUT_BYTES_MAX,
   OUTPUT_EVENTS_MAX,
   OUTPUT_EVENT_OVERHEAD_BYTES,
   OUTPUT_JOBS_MAX,
   OUTPUT_VALUE_BYTES_MAX,
-} from '../limits.ts';
+} from '../schemas/limits.ts';
 import { stepName } from './flows.ts';
 import { singleToken } from './settling.ts';
 import { COUNT_MAX, onlyTrue } from './step-bodies.ts';

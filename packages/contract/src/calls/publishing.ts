@@ -1,7 +1,9 @@
 import * as z from 'zod';
-import { BYTES_CODING } from '../bytes-coding.ts';
-import { findDedupConflict } from '../dedup-conflict.ts';
-import type { V1Endpoint } from '../endpoint.ts';
+import { problemSchema } from '../errors/problems.ts';
+import { BYTES_CODING } from '../http/bytes-coding.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { findDedupConflict } from '../messages/dedup-conflict.ts';
+import { type OptionContext, optionFields } from '../messages/message-options.ts';
 import {
   anyBoolean,
   anyString,
@@ -11,15 +13,13 @@ import {
   shortText,
   strictObject,
   timeSchema,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   CONTENT_TYPE_LENGTH_MAX,
   COPIES_MAX,
   MESSAGES_PER_CALL_MAX,
   TOPIC_NAME_BYTES_MAX,
-} from '../limits.ts';
-import { type OptionContext, optionFields } from '../message-options.ts';
-import { problemSchema } from '../problems.ts';
+} from '../schemas/limits.ts';
 
 /** A media type, restricted to characters that are valid in an HTTP header. */
 export const contentTypeSchema = z

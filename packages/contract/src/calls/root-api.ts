@@ -1,7 +1,7 @@
 import * as z from 'zod';
-import type { Access, CallDocs } from '../endpoint.ts';
-import type { ErrorCode } from '../error-codes.ts';
-import { anyString, object, topicNameSchema } from '../fields.ts';
+import type { ErrorCode } from '../errors/error-codes.ts';
+import type { Access, CallDocs } from '../http/endpoint.ts';
+import { anyString, object, topicNameSchema } from '../schemas/fields.ts';
 
 /**
  * Schemas and endpoints of the root API. Unknown request fields are ignored. A response contains exactly the fields in

@@ -1,5 +1,7 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { responseRetryFields } from '../messages/retries.ts';
+import { typedAttributesField } from '../messages/typed-attributes.ts';
 import {
   anyBoolean,
   anyString,
@@ -14,7 +16,7 @@ import {
   topicNameSchema,
   utf8Bytes,
   wholeNumber,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   ATTRIBUTES_BYTES_MAX,
   ATTRIBUTES_MAX,
@@ -24,9 +26,7 @@ import {
   KEY_BYTES_MAX,
   SCHEDULED_BYTES_MAX,
   SCHEDULES_MAX,
-} from '../limits.ts';
-import { responseRetryFields } from '../retries.ts';
-import { typedAttributesField } from '../typed-attributes.ts';
+} from '../schemas/limits.ts';
 import { checkMessage, requestFields } from './publishing.ts';
 
 /** A schedule name can contain any characters. The name is percent-encoded in URL paths. */

@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import { deliveriesOf, tokenSchema } from '../messages/lease-token.ts';
 import {
   anyString,
   delaySchema,
@@ -8,8 +9,7 @@ import {
   strictObject,
   timeSchema,
   wholeNumber,
-} from '../fields.ts';
-import { deliveriesOf, tokenSchema } from '../lease-token.ts';
+} from '../schemas/fields.ts';
 import {
   DELAY_MS_MAX,
   FAILURE_REASON_BYTES_MAX,
@@ -19,7 +19,7 @@ import {
   PROGRESS_BYTES_MAX,
   REASON_BYTES_MAX,
   LARGE_RESULT_BYTES_MAX,
-} from '../limits.ts';
+} from '../schemas/limits.ts';
 import { newDroppedResultSchema } from './messages.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 

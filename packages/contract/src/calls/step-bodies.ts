@@ -10,7 +10,7 @@ import {
   strictObject,
   timeSchema,
   wholeNumber,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   DELAY_MS_MAX,
   LARGE_RESULT_BYTES_MAX,
@@ -18,7 +18,7 @@ import {
   SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
-} from '../limits.ts';
+} from '../schemas/limits.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 

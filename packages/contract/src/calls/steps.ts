@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import { problemSchema } from '../errors/problems.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
 import {
   anyBoolean,
   anyString,
@@ -9,7 +10,7 @@ import {
   shortText,
   strictObject,
   wholeNumber,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   CONFLICT_STEP_PREFIX,
   JOBS_PER_BATCH_MAX,
@@ -23,8 +24,7 @@ import {
   RESULT_BYTES_MAX,
   SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
-} from '../limits.ts';
-import { problemSchema } from '../problems.ts';
+} from '../schemas/limits.ts';
 import { stepName } from './flows.ts';
 import { singleToken } from './settling.ts';
 import {

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
 import {
   anyBoolean,
   anyString,
@@ -11,8 +11,8 @@ import {
   partialObject,
   topicNameSchema,
   utf8Bytes,
-} from '../fields.ts';
-import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../limits.ts';
+} from '../schemas/fields.ts';
+import { FILTER_BYTES_MAX, FILTER_VALUES_MAX, SUBSCRIPTIONS_MAX } from '../schemas/limits.ts';
 
 const valueText = 'must be a string or a non-empty array of strings';
 const value = z.string(valueText).refine(isWellFormed, 'must be well-formed Unicode');

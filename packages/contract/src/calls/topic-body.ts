@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { backoffFields, maxFailuresSchema } from '../messages/retries.ts';
 import {
   allMessageStates,
   anyBoolean,
@@ -12,7 +13,7 @@ import {
   timeSchema,
   wellFormedText,
   wholeNumber,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   BURST_MAX,
   KEY_BYTES_MAX,
@@ -23,10 +24,9 @@ import {
   TAGS_BYTES_MAX,
   TAGS_MAX,
   TOPIC_NAME_BYTES_MAX,
-} from '../limits.ts';
-import { backoffFields, maxFailuresSchema } from '../retries.ts';
-import { customField, settingFields } from '../setting-fields.ts';
-import { switchNames } from '../topic-settings.ts';
+} from '../schemas/limits.ts';
+import { customField, settingFields } from '../topics/setting-fields.ts';
+import { switchNames } from '../topics/topic-settings.ts';
 
 /** A delivery rate limit for a topic or for each of its keys. */
 export const rateSchema = strictObject({

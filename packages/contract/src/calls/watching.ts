@@ -1,5 +1,6 @@
 import * as z from 'zod';
-import type { V1Endpoint } from '../endpoint.ts';
+import type { Problem } from '../errors/problems.ts';
+import type { V1Endpoint } from '../http/endpoint.ts';
 import {
   anyString,
   object,
@@ -7,14 +8,13 @@ import {
   strictObject,
   topicNameSchema,
   wholeNumber,
-} from '../fields.ts';
+} from '../schemas/fields.ts';
 import {
   JOBS_PER_BATCH_MAX,
   KEY_BYTES_MAX,
   RECEIVE_WAIT_MS_MAX,
   WAITS_PER_CALL_MAX,
-} from '../limits.ts';
-import type { Problem } from '../problems.ts';
+} from '../schemas/limits.ts';
 import type { FlowBody } from './flows.ts';
 import { type PeekedBody, droppedResultField } from './messages.ts';
 import type { JobStepBody } from './step-bodies.ts';

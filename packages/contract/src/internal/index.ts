@@ -5,9 +5,19 @@ export {
   encodeBackupStart,
   encodeBackupTrailer,
   encodeChunkHead,
-} from '../backup-format.ts';
-export { type BulkProgress, type BulkRun, type BulkTotals, runBulkSteps } from '../bulk-steps.ts';
-export { BYTES_CODING, encodeLengthLine, listsBytesCoding, splitPayload } from '../bytes-coding.ts';
+} from '../backups/backup-format.ts';
+export {
+  type BulkProgress,
+  type BulkRun,
+  type BulkTotals,
+  runBulkSteps,
+} from '../responses/bulk-steps.ts';
+export {
+  BYTES_CODING,
+  encodeLengthLine,
+  listsBytesCoding,
+  splitPayload,
+} from '../http/bytes-coding.ts';
 export type { BulkBody, BulkStep } from '../calls/bulk.ts';
 export {
   type ConfigurationBody,
@@ -119,16 +129,16 @@ export {
 } from '../calls/topic-body.ts';
 export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
-export { describeCascade, sumCascades } from '../cascades.ts';
-export { isCoveredByProblems } from '../covered-diagnoses.ts';
-export { crc32 } from '../crc32.ts';
-export { findDedupConflict } from '../dedup-conflict.ts';
-export { defaultBurst, hasDeliveryLimits } from '../delivery-limits.ts';
-export { durationText, readDuration, readRate } from '../durations.ts';
-export { type Access, REPEAT_AGE_MS_MAX, type RepeatRule, repeatRuleOf } from '../endpoint.ts';
-export { formatErrorHeader, outcomeOfStatus } from '../error-codes.ts';
-export { FAST_ROUTES } from '../fast-routes.ts';
-export { buildFields, fieldAt } from '../field-path.ts';
+export { describeCascade, sumCascades } from '../responses/cascades.ts';
+export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';
+export { crc32 } from '../backups/crc32.ts';
+export { findDedupConflict } from '../messages/dedup-conflict.ts';
+export { defaultBurst, hasDeliveryLimits } from '../topics/delivery-limits.ts';
+export { durationText, readDuration, readRate } from '../text/durations.ts';
+export { type Access, REPEAT_AGE_MS_MAX, type RepeatRule, repeatRuleOf } from '../http/endpoint.ts';
+export { formatErrorHeader, outcomeOfStatus } from '../errors/error-codes.ts';
+export { FAST_ROUTES } from '../calls/fast-routes.ts';
+export { buildFields, fieldAt } from '../schemas/field-path.ts';
 export {
   type Issue,
   type ParsedBody,
@@ -139,11 +149,11 @@ export {
   messageStates,
   parseBody,
   topicNameSchema,
-} from '../fields.ts';
-export { findForeignFormat, readFileText, readPemBlocks, utf16Decoder } from '../file-text.ts';
-export { DEDUP_PREFIX } from '../headers.ts';
-export { HOLD } from '../held-receives.ts';
-export { explainJsonError, findJsonError } from '../json-error.ts';
+} from '../schemas/fields.ts';
+export { findForeignFormat, readFileText, readPemBlocks, utf16Decoder } from '../text/file-text.ts';
+export { DEDUP_PREFIX } from '../schemas/headers.ts';
+export { HOLD } from '../http/held-receives.ts';
+export { explainJsonError, findJsonError } from '../text/json-error.ts';
 export {
   closingQuote,
   compactJson,
@@ -151,9 +161,9 @@ export {
   jsonMembers,
   propertySource,
   singleLineJson,
-} from '../json-source.ts';
-export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../lease-token.ts';
-export { CONFLICT_STEP_PREFIX, RANKS_PER_ORDER, reducedBatchSize } from '../limits.ts';
+} from '../text/json-source.ts';
+export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages/lease-token.ts';
+export { CONFLICT_STEP_PREFIX, RANKS_PER_ORDER, reducedBatchSize } from '../schemas/limits.ts';
 export {
   type OptionContext,
   type OptionIn,
@@ -161,21 +171,21 @@ export {
   listOptions,
   optionHeaders,
   optionValues,
-} from '../message-options.ts';
+} from '../messages/message-options.ts';
 export { type Example, examples } from '../openapi/examples.ts';
 export { type Place, placesOf } from '../openapi/specification.ts';
-export { parseParameter } from '../parameters.ts';
-export { type PastTime, readPastTime, resolveRangeEnd } from '../past-times.ts';
-export { problemOf } from '../problems.ts';
-export { formatProducerHeaders, parseProducerHeaders } from '../producer-identity.ts';
-export { readSize, sizeText } from '../sizes.ts';
+export { parseParameter } from '../http/parameters.ts';
+export { type PastTime, readPastTime, resolveRangeEnd } from '../text/past-times.ts';
+export { problemOf } from '../errors/problems.ts';
+export { formatProducerHeaders, parseProducerHeaders } from '../http/producer-identity.ts';
+export { readSize, sizeText } from '../text/sizes.ts';
 export {
   type StepAttempt,
   findStepStart,
   hasForeignSteps,
   listStepAttempts,
   resolveStepPhase,
-} from '../step-timeline.ts';
+} from '../responses/step-timeline.ts';
 export {
   type SettingPath,
   type SwitchName,
@@ -185,6 +195,6 @@ export {
   inheritBackoffCap,
   switchNames,
   topicSettings,
-} from '../topic-settings.ts';
-export { problemCodesOf, restoredSchema } from '../v1-endpoints.ts';
-export { decodeWorkerName } from '../worker-name.ts';
+} from '../topics/topic-settings.ts';
+export { problemCodesOf, restoredSchema } from '../calls/v1-endpoints.ts';
+export { decodeWorkerName } from '../http/worker-name.ts';

@@ -28,9 +28,9 @@ import {
   topicStatsSchema,
 } from '../calls/topic-body.ts';
 import { pauseBodySchema, pauseReplySchema, topicPageSchema } from '../calls/topics.ts';
-import { attributesSchema, fieldDescriptions, valuesByName } from '../fields.ts';
-import { ATTRIBUTES_MAX } from '../limits.ts';
-import { problemSchema } from '../problems.ts';
+import { problemSchema } from '../errors/problems.ts';
+import { attributesSchema, fieldDescriptions, valuesByName } from '../schemas/fields.ts';
+import { ATTRIBUTES_MAX } from '../schemas/limits.ts';
 import { capitalized, endpointsById } from './examples.ts';
 import type { JsonSchema } from './specification.ts';
 

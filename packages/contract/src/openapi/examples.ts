@@ -1,8 +1,8 @@
 import { type Endpoint, endpoints } from '../calls/root-api.ts';
 import { INVOICE } from '../calls/settling.ts';
 import { DOCUMENT_TOKEN } from '../calls/steps.ts';
-import type { CallExample, V1Endpoint } from '../endpoint.ts';
-import { v1Endpoints } from '../v1-endpoints.ts';
+import { v1Endpoints } from '../calls/v1-endpoints.ts';
+import type { CallExample, V1Endpoint } from '../http/endpoint.ts';
 
 /** An endpoint example with its defaults applied. */
 export interface Example extends CallExample {

@@ -1,13 +1,18 @@
 import * as z from 'zod';
-import { BACKUP_MEDIA_TYPE } from '../backup-format.ts';
+import { BACKUP_MEDIA_TYPE } from '../backups/backup-format.ts';
 import { type Endpoint, endpoints, refusalSchema } from '../calls/root-api.ts';
-import { type V1Endpoint, repeatRuleOf } from '../endpoint.ts';
-import { type ErrorCode, errorCodes } from '../error-codes.ts';
-import { topicNameSchema } from '../fields.ts';
-import { headers } from '../headers.ts';
-import { type V1Parameter, v1Parameters } from '../parameters.ts';
-import { PROBLEM_MEDIA_TYPE, type ProblemCode, problemCodes, problemSchema } from '../problems.ts';
-import { type V1EndpointName, problemCodesOf } from '../v1-endpoints.ts';
+import { type V1EndpointName, problemCodesOf } from '../calls/v1-endpoints.ts';
+import { type ErrorCode, errorCodes } from '../errors/error-codes.ts';
+import {
+  PROBLEM_MEDIA_TYPE,
+  type ProblemCode,
+  problemCodes,
+  problemSchema,
+} from '../errors/problems.ts';
+import { type V1Endpoint, repeatRuleOf } from '../http/endpoint.ts';
+import { type V1Parameter, v1Parameters } from '../http/parameters.ts';
+import { topicNameSchema } from '../schemas/fields.ts';
+import { headers } from '../schemas/headers.ts';
 import { refTo, schemaOf } from './components.ts';
 import { type Example, capitalized, examplesOf } from './examples.ts';
 import type { ContentByType, JsonSchema, Operation, Parameter, Response } from './specification.ts';

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import type { Readable, Writable } from 'node:stream';
 import { reasonOf } from '../../io.ts';
-import { nodeProgram } from '../dev.ts';
+import { nodeProgram } from '../local/dev.ts';
 import type { ScratchDirectory } from './scratch-directories.ts';
 
 const OOM_SCORE_ADJ_MAX = 1000;

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Failure } from '../../failure.ts';
 import { isolateFromCtrlC } from '../../platform.ts';
-import { nodeProgram } from '../dev.ts';
+import { nodeProgram } from '../local/dev.ts';
 
 /** Offset from a node's client port to its peer port. */
 const PEER_OFFSET = 100;

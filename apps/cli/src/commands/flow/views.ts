@@ -5,7 +5,7 @@ import type { Session } from '../../session.ts';
 import { type Column, field, numeric } from '../../terminal/drawing.ts';
 import { colorsOf, onOneLine } from '../../terminal/text.ts';
 import { formatSince, formatSpan } from '../../units.ts';
-import { reasonLines, valueLines } from '../row-details.ts';
+import { reasonLines, valueLines } from '../browse/row-details.ts';
 
 type Step = FlowInfo['steps'][number];
 

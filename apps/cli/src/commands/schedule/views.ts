@@ -3,7 +3,7 @@ import { cellOf, recordOf } from '../../message-content.ts';
 import type { Facts, Output } from '../../output.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { formatAge, formatDuration } from '../../units.ts';
-import { retryFacts, typedAttributeFacts } from '../message-views.ts';
+import { retryFacts, typedAttributeFacts } from '../browse/message-views.ts';
 
 type Run = ScheduleInfo['runs'][number];
 

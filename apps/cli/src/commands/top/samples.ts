@@ -2,7 +2,7 @@ import type { ClusterView, MemberView, ProblemList, RrmqError, TopicSummary } fr
 import { type MessageState, countIn } from '../../message-content.ts';
 import { type MemberReport, matchesProtocol, reportsByNode } from '../../reports.ts';
 import type { Session } from '../../session.ts';
-import { tryProblems } from '../problems.ts';
+import { tryProblems } from '../monitor/problems.ts';
 
 /** The state of the cluster at one moment. */
 export interface Sample {

@@ -2,7 +2,7 @@ import type { MessageState } from '../../message-content.ts';
 import { type Column, field, gridLines, numeric, sparkline } from '../../terminal/drawing.ts';
 import { type Colors, truncate, onOneLine, widthOf } from '../../terminal/text.ts';
 import { formatBytes, formatCount, formatMs, formatInteger } from '../../units.ts';
-import { problemSummary } from '../problems.ts';
+import { problemSummary } from '../monitor/problems.ts';
 import {
   type History,
   type NodeSample,

@@ -11,7 +11,7 @@ import { describeMalformedJson } from '../../malformed-json.ts';
 import { textOf } from '../../message-content.ts';
 import { type Session, WORKER_VARIABLE } from '../../session.ts';
 import type { Attempt, Outcome, WorkerControl } from '../../worker.ts';
-import { LEASE_TOKEN_VARIABLE } from '../settle.ts';
+import { LEASE_TOKEN_VARIABLE } from '../consume/settle.ts';
 import { type HandlerExit, HandlerProcess } from './handler-process.ts';
 
 /** The exit code that a handler uses to request a later retry (`EX_TEMPFAIL`). */

@@ -1,0 +1,22 @@
+// Formats the lines that follow a row of a table.
+import type { Io } from '../../io.ts';
+import { cellOf } from '../../message-content.ts';
+import { type Colors, colorsOf, onOneLine, printable, truncate } from '../../terminal/text.ts';
+
+/** Formats a result or a progress value as one line below a table row, or as no line if there is no value. */
+export function valueLines(io: Io, name: string, value: unknown): string[] {
+  if (value === undefined) return [];
+  const line = `${name}: ${onOneLine(cellOf(value))}`;
+  const shown = io.isTerminal.stdout ? truncate(line, io.size().columns - 4) : line;
+  return [`  ${colorsOf(io).dim('│')} ${shown}`];
+}
+
+/**
+ * Formats a failure reason in full. Control characters are escaped, and each line is prefixed with a bar, so that a
+ * reason can neither control the terminal nor pass for another row. The terminal wraps long lines.
+ */
+export function reasonLines(reason: string, colors: Colors): string[] {
+  if (reason.trim() === '') return [];
+  const lines = reason.trimEnd().split(/\r?\n/).map(printable);
+  return lines.map((line, at) => `  ${colors.dim('│')} ${at === 0 ? colors.red(line) : line}`);
+}

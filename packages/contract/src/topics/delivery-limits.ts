@@ -1,0 +1,37 @@
+import { BURST_MAX, MAX_IN_FLIGHT_DEFAULT } from '../schemas/limits.ts';
+
+interface Limits {
+  readonly concurrency?: number | null | undefined;
+  readonly rate?: object | null | undefined;
+}
+
+/** The topic settings that limit deliveries, in the format of either the HTTP API or the queue. */
+interface DeliveryLimits extends Limits {
+  readonly limits: { readonly maxInFlight: number };
+  readonly keys?: Limits & {
+    readonly exceptions: Readonly<Record<string, Limits>> | readonly Limits[];
+  };
+}
+
+/**
+ * Returns whether a topic has a rate or concurrency limit. Consumers must not prefetch from such a topic, because a
+ * lease counts toward the limit even if no handler is running.
+ *
+ * A per-key concurrency of 1 is the default and does not count. It only keeps a key's messages in order, so a
+ * prefetched message is always the one that would run next for its key.
+ */
+export function hasDeliveryLimits({ concurrency, rate, limits, keys }: DeliveryLimits): boolean {
+  if (isSet(concurrency) || isSet(rate) || limits.maxInFlight < MAX_IN_FLIGHT_DEFAULT) return true;
+  return keys !== undefined && (limitsKey(keys) || Object.values(keys.exceptions).some(limitsKey));
+}
+
+const limitsKey = ({ concurrency, rate }: Limits): boolean => isSet(rate) || (concurrency ?? 1) > 1;
+
+const isSet = (limit: unknown): boolean => limit !== undefined && limit !== null;
+
+/**
+ * Returns the default burst size, which is the number of deliveries that the rate allows in 100 ms, or in one
+ * period if that is shorter. This spreads deliveries evenly without needing a very fast timer.
+ */
+export const defaultBurst = ({ limit, periodMs }: { limit: number; periodMs: number }): number =>
+  Math.min(Math.ceil((limit * 100) / periodMs), limit, BURST_MAX);
