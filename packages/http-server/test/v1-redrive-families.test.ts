@@ -143,3 +143,28 @@ it('redrives a dead letter without its copy, even if the copy is in the dead-let
   for (const topic of ['orders', 'mails'])
     expect(await t.get(`topics/${topic}`)).toMatchObject({ stats: { ready: 1, dead: 0 } });
 });
+
+describe('a dead parent', () => {
+  const reasonOf = async (t: JobCalls, topic = 'orders', id = '1-1'): Promise<unknown> =>
+    (await t.get(`topics/${topic}/messages/${id}`)).history.at(-1).reason;
+
+  it('shows the current reason of a descendant that has died again', async () => {
+    await using t = await JobCalls.start();
+    await failFamily(t);
+    expect(await reasonOf(t)).toBe('the children failed');
+    await t.ok('POST', 'topics/mails/dead/redrive', { ids: ['2-3'] });
+    await t.settle('reject', await t.lease('mails'), { reason: 'the text is too long' }, 'mails');
+    const current = 'Child "leaf" in topic "mails" failed: the text is too long';
+    expect([await reasonOf(t), await reasonOf(t, 'mails', '2-2')]).toEqual([current, current]);
+    const { reasons } = await t.get('topics/orders/dead/reasons');
+    expect(reasons).toMatchObject([{ reason: `${current} (blocked)` }]);
+  });
+
+  it('shows the reason of the child that is still dead after another has completed', async () => {
+    await using t = await JobCalls.start();
+    await failFamily(t);
+    await t.ok('POST', 'topics/mails/dead/redrive', { ids: ['2-1'] });
+    await t.settle('ack', await t.lease('mails'), {}, 'mails');
+    expect(await reasonOf(t)).toBe('Child "middle" in topic "mails" failed: the leaf failed');
+  });
+});

@@ -25,7 +25,9 @@ const REFUSALS: ReadonlyMap<string, string> = new Map([
 const isBlank = (reason: string): boolean => reason.trim() === '';
 
 /** Returns why a dead letter died. The text is never empty. */
-export function explainDeath({ death, history }: PeekedMessage): string {
+export function explainDeath({ death, history, deadChild }: PeekedMessage): string {
+  if (deadChild !== undefined)
+    return `Child ${JSON.stringify(deadChild.name)} in topic ${JSON.stringify(deadChild.topic)} failed: ${deadChild.reason ?? ''}`;
   const [last, cause = 'failures'] = [history.at(-1), death?.reason];
   const refusal = cause === 'overflow' && last?.kind === 'rejected' && REFUSALS.get(last.reason);
   if (refusal) return `The topic could not accept this copy, because ${refusal}.`;

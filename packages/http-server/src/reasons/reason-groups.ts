@@ -20,7 +20,8 @@ export const lastReason = (peeked: PeekedMessage): string =>
 
 /** Returns the word that lists show instead of a consumer's reason, if they show one. */
 export function findLabel(peeked: PeekedMessage): string | undefined {
-  const { death, history, message } = peeked;
+  const { death, history, message, deadChild } = peeked;
+  if (deadChild !== undefined) return undefined;
   if (death?.reason === 'expired' || death?.reason === 'overflow') return death.reason;
   if (history.at(-1)?.kind === 'lease-expired') return 'lease-expired';
   const given = history.at(-1)?.reason ?? message.job?.origin?.reason ?? '';

@@ -4,6 +4,7 @@ import { typedCostOf } from '../message/job-fields.ts';
 import { type Message, type MessageState, metaOf } from '../message/message.ts';
 import { readable } from '../observations/write-only.ts';
 import type { CompletedMessage, PlacedMessage } from '../state/jobs/completed-page.ts';
+import { findCurrentDeadChild } from '../state/jobs/dead-children.ts';
 import { pendingStepsOf } from '../state/jobs/flow-rows.ts';
 import { Term } from '../state/jobs/job-index.ts';
 import { findRetryingStep } from '../state/jobs/open-steps.ts';
@@ -92,8 +93,11 @@ function withAttempt(topic: Topic, peeked: PeekedMessage, state: QueueState): Pe
   const { progress, firstDeliveredAt, ownFlow } = attempt;
   const flow =
     ownFlow !== undefined && peeked.state === 'waiting' ? state.flows.find(ownFlow) : undefined;
+  const deadChild =
+    ownFlow !== undefined && peeked.state === 'dead' && findCurrentDeadChild(state, ownFlow);
   return {
     ...peeked,
+    ...(deadChild && { deadChild }),
     ...(ownFlow !== undefined && { ownFlow }),
     ...(flow?.job?.isSuspended === true && { waitingFor: pendingStepsOf(flow) }),
     ...(progress && { progress }),
