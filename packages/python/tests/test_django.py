@@ -240,7 +240,7 @@ def test_an_eager_async_task_and_its_calls_stay_in_the_transaction_of_the_test(
 ) -> None:
     seen: list[int] = []
 
-    @rrmq.connect_async(offline._transport.urls).topic(offline.name).task
+    @rrmq.connect_async(offline._transport.urls).topic(offline.name).task(name="record")
     async def record(depth: int) -> None:
         seen.append(await asyncio.create_task(sync_to_async(query)("default", "SELECT txid_current()")))
         if depth:
@@ -267,14 +267,14 @@ def test_a_regular_task_keeps_its_async_subtasks_in_the_transaction_of_an_async_
 ) -> None:
     seen: list[int] = []
 
-    @offline.task
+    @offline.task(name="record")
     async def record(depth: int) -> None:
         seen.append(await sync_to_async(query)("default", "SELECT txid_current()"))
         if depth:
             await dispatch.aenqueue(depth - 1)
             await sync_to_async(dispatch.enqueue)(depth - 1, form="enqueue")
 
-    @offline.task
+    @offline.task(name="dispatch")
     def dispatch(depth: int, form: str = form, relays: int = 1) -> None:
         if relays:
             dispatch.enqueue(depth, form, relays - 1)
@@ -304,7 +304,7 @@ def test_eager_tasks_keep_their_loop_and_leave_asgiref_as_it_was(offline: rrmq.T
         await asyncio.to_thread(ended.wait, TIMEOUT)
         await sync_to_async(int)()
 
-    @offline.task
+    @offline.task(name="record")
     async def record() -> None:
         await note_loop()
         outliving.append(asyncio.create_task(outlive()))

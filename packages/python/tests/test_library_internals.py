@@ -8,6 +8,7 @@ import json
 import threading
 from contextvars import Context, copy_context
 from typing import Any, Generic, TypeVar
+from uuid import uuid4
 
 import pydantic
 import pytest
@@ -50,7 +51,7 @@ def enqueue(topic: rrmq.Topic, kind: object, value: object) -> Any:
 
     receive.__annotations__["value"] = kind
     with capture() as calls:
-        topic.task(receive).enqueue(value)
+        topic.task(receive, name=uuid4().hex).enqueue(value)
     return calls[0].args[0]
 
 

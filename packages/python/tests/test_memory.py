@@ -91,7 +91,7 @@ async def test_a_failed_job_keeps_no_variables(
         return work(job)
 
     client.topics.ensure(jobs, max_failures=1, copy_dead_to=target)
-    task = jobs.task(handle_async if kind == "async task" else handle)
+    task = jobs.task(handle_async if kind == "async task" else handle, name="handle")
     options: Any = {hook: upload if kind == "thread" else upload_async} if hook else {}
     async with rrmq.connect_async(cluster.urls) as other:
         if kind == "thread":

@@ -102,7 +102,7 @@ def test_an_expired_row_is_refused_without_a_schema(
 def test_a_task_and_a_schema_refuse_a_row_until_it_is_refreshed(
     offline: rrmq.Topic, topic: rrmq.Topic, client: rrmq.Client, session: Session, load: Load
 ) -> None:
-    @offline.task
+    @offline.task(name="ship")
     def ship(value: Order | Parcel | Invoice) -> None: ...
 
     order = load(session)

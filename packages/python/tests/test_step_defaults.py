@@ -103,7 +103,7 @@ def test_a_step_obeys_its_task_and_an_eager_call_raises_its_error_at_once(
             raise
 
     function: Any = fulfill_async if is_async else fulfill
-    task: Any = offline.task(function, backoff_initial=3600, **options)
+    task: Any = offline.task(function, name="fulfill", backoff_initial=3600, **options)
     with eager() as calls, pytest.raises(type(error)):
         task.enqueue()
     is_refused = isinstance(error, ValueError) and "retry_on" in options
@@ -112,7 +112,7 @@ def test_a_step_obeys_its_task_and_an_eager_call_raises_its_error_at_once(
 
 
 def test_a_policy_replaces_the_retry_on_of_its_task(offline: rrmq.Topic) -> None:
-    @offline.task(retry_on=ConnectionError)
+    @offline.task(name="fulfill", retry_on=ConnectionError)
     def fulfill() -> None:
         fulfill.job.with_policy(rrmq.StepPolicy()).step("ship", fail, ValueError())
 
@@ -160,7 +160,7 @@ def test_a_task_chooses_whether_its_steps_are_strict(
 ) -> None:
     names, charges = ["charge"], list[str]()
 
-    @jobs.task(strict_steps=own)
+    @jobs.task(name="fulfill", strict_steps=own)
     def fulfill() -> None:
         fulfill.job.step(names[-1], charges.append, names[-1])
         fulfill.job.wait_for_signal("go")

@@ -9,7 +9,7 @@ from decimal import Decimal
 from enum import Enum, Flag, IntEnum
 from typing import Annotated, Any, Generic, Literal, NamedTuple, NewType, TypedDict, TypeVar
 from unittest.mock import patch
-from uuid import UUID
+from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
@@ -83,7 +83,7 @@ def send(topic: rrmq.Topic, annotation: object, value: object) -> Any:
         received.append(value)
 
     take.__annotations__ = {"value": annotation}
-    task = topic.task(take)
+    task = topic.task(take, name=uuid4().hex)
     with eager():
         task.enqueue(value)
         task.enqueue(value=value)

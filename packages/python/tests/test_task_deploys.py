@@ -91,7 +91,7 @@ def deploy(topic: rrmq.Topic, kind: type, **options: Any) -> rrmq.Task[..., obje
 
     declared.clear()
     record.__annotations__["value"] = kind
-    return topic.task(record, **options)
+    return topic.task(record, name="record", **options)
 
 
 @pytest.fixture(autouse=True)
@@ -240,7 +240,7 @@ def test_on_dead_does_not_wait_for_a_value_that_has_expired_since_the_failure(
 ) -> None:
     dead: list[rrmq.DeadCall] = []
 
-    @jobs.task(on_dead=dead.append)
+    @jobs.task(name="redeem", on_dead=dead.append)
     def redeem(coupon: Coupon) -> None:
         monkeypatch.setitem(globals(), "refusals", [ValueError("It has expired.")])
         raise OSError("The shop is down.")
@@ -262,10 +262,10 @@ def test_on_dead_does_not_wait_for_a_value_that_has_expired_since_the_failure(
 def test_nothing_waits_for_a_deploy_in_an_eager_test(
     offline: rrmq.Topic, client: rrmq.Client, name: str, args: list[int], types: str, reason: str
 ) -> None:
-    deploy(offline, OldPlan, name="record")
+    deploy(offline, OldPlan)
     client.topic("other").task(name="moved")(check)
 
-    @offline.task
+    @offline.task(name="parent")
     def parent() -> None:
         call = rrmq.Message({"args": args}, name=name, attributes={"rrmq-types": types})
         parent.job.call_many("children", offline, [call])
@@ -281,7 +281,7 @@ def test_a_call_waits_for_a_worker_with_its_new_parameter(
         return note
 
     id = jobs.task(record, name="record").enqueue(1, note="new").id
-    deploy(jobs, int, name="record")
+    deploy(jobs, int)
     with rrmq.start_tasks()[0]:
         until(lambda: "unexpected keyword argument 'note'" in caplog.text)
     declared.clear()

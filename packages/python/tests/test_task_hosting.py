@@ -86,7 +86,7 @@ def test_each_form_of_enqueue_publishes_once(
 def test_a_dispatcher_awaits_the_direct_call_of_an_async_task(offline: rrmq.Topic, emit: Any) -> None:
     orders: list[int] = []
 
-    @offline.task
+    @offline.task(name="record")
     async def record(order: int) -> None:
         orders.append(order)
 
@@ -134,7 +134,7 @@ def test_enqueue_can_be_copied_and_decorated_like_a_function(async_jobs: rrmq.As
 def test_a_regular_task_records_and_returns_receipts(async_jobs: rrmq.AsyncTopic, jobs: rrmq.Topic) -> None:
     child = async_jobs.task(ship)
 
-    @jobs.task
+    @jobs.task(name="parent")
     def parent() -> object:
         return [parent.job.step("first", child.enqueue, 1), child.enqueue(2)]
 
@@ -158,8 +158,8 @@ async def test_an_application_starts_during_an_outage_and_its_workers_follow(
     with Cluster(tmp_path) as cluster:
         cluster.__exit__()
         async with rrmq.connect_async(cluster.urls) as client:
-            client.topic("broken").task(mistyped)
-            client.topic("reports").task(report, on_dead=print)
+            client.topic("broken").task(mistyped, name="mistyped")
+            client.topic("reports").task(report, name="report", on_dead=print)
             task = client.topic("orders").task(ship)
             broken, *_ = rrmq.start_tasks()
             cluster.restart()
@@ -219,7 +219,7 @@ async def test_no_request_overtakes_a_setup_that_continues_in_the_background(
     monkeypatch.setattr("rrmq._tasks.workers.create_if_missing", create_after_outage)
     async with rrmq.connect_async(cluster.urls) as own:
         topic = own.topic(jobs.name)
-        topic.task(report)
+        topic.task(report, name="report")
         rrmq.start_tasks()
         requests = asyncio.gather(
             own.schedules.list(topic),

@@ -38,12 +38,12 @@ async def test_both_kinds_of_middleware_surround_both_kinds_of_task(jobs: rrmq.T
     async def on_completed(job: rrmq.Job, result: object) -> None:
         hook_loops.put_nowait(asyncio.get_running_loop())
 
-    @jobs.task
+    @jobs.task(name="on_loop")
     async def on_loop() -> object:
         await on_loop.job.sleep("pause", 0.1)
         return [trail.get(), asyncio.current_task() in owners]
 
-    @jobs.task
+    @jobs.task(name="in_thread")
     def in_thread() -> object:
         in_thread.job.sleep("pause", 0.1)
         return [trail.get(), threading.current_thread() in owners]
@@ -71,7 +71,7 @@ async def limit(job: rrmq.Job, call_next: Callable[[], Any]) -> None:
     ("middleware", "text"), [(skip, "did not call"), (detach, "did not call"), (limit, "TimeoutError")]
 )
 def test_async_middleware_cannot_ack_unfinished_work(offline: rrmq.Topic, middleware: Any, text: str) -> None:
-    @offline.task
+    @offline.task(name="hang")
     async def hang() -> None:
         await asyncio.sleep(TIMEOUT)
 
@@ -83,7 +83,7 @@ def test_async_middleware_cannot_ack_unfinished_work(offline: rrmq.Topic, middle
 def test_a_task_that_loses_its_loop_runs_again_without_a_failure(jobs: rrmq.Topic, ending: str) -> None:
     started = asyncio.Event()
 
-    @jobs.task
+    @jobs.task(name="work")
     async def work() -> object:
         if not started.is_set():
             started.set()
@@ -105,7 +105,7 @@ def test_a_task_that_loses_its_loop_runs_again_without_a_failure(jobs: rrmq.Topi
 
 @pytest.mark.anyio
 async def test_a_loop_that_blocks_in_run_leaves_its_tasks_to_the_shared_loop(jobs: rrmq.Topic) -> None:
-    @jobs.task
+    @jobs.task(name="work")
     async def work() -> str:
         worker.stop()
         return "done"
@@ -119,7 +119,7 @@ async def test_a_loop_that_blocks_in_run_leaves_its_tasks_to_the_shared_loop(job
 @pytest.mark.anyio
 @pytest.mark.parametrize("error", [SystemExit, asyncio.CancelledError])
 async def test_a_task_cannot_end_the_loop(jobs: rrmq.Topic, error: type[BaseException]) -> None:
-    @jobs.task
+    @jobs.task(name="work")
     async def work() -> None:
         raise error
 
@@ -131,7 +131,7 @@ async def test_a_task_cannot_end_the_loop(jobs: rrmq.Topic, error: type[BaseExce
 def test_a_task_that_blocks_the_shared_loop_holds_up_the_heartbeat(jobs: rrmq.Topic) -> None:
     started, gate = threading.Event(), threading.Event()
 
-    @jobs.task
+    @jobs.task(name="block")
     async def block() -> None:
         started.set()
         gate.wait(TIMEOUT)

@@ -1,6 +1,7 @@
 """A call runs its own function or is refused."""
 
 import importlib
+import runpy
 import sys
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -10,23 +11,24 @@ import pytest
 from cluster import TIMEOUT
 
 import rrmq
-from rrmq._tasks.task import declared
 
 Load = Callable[[str, str], Any]
 
 BASE = """
+import functools
+
 def bare(function):
     def wrapper():
         return function()
     return wrapper
 
-def helper(function):
-    return jobs.task(bare(bare(function)))
+def wrapping(function):
+    return functools.wraps(function)(bare(function))
 
-def create(value):
-    @jobs.task
+def create(value, **options):
+    @jobs.task(**options)
     def read():
-        return str(value)
+        return value
     return read
 """
 
@@ -51,38 +53,50 @@ def load(jobs: rrmq.Topic, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> I
 
 
 @pytest.mark.parametrize(
-    ("decorators", "second"), [("jobs.task bare", "b"), ("helper", "b"), ("jobs.task", "a")]
+    ("decorators", "second"), [("jobs.task", "a"), ("jobs.task wrapping", "a"), ("jobs.task(name='a')", "b")]
 )
 def test_one_name_at_two_places_is_refused_but_a_reload_is_not(
-    load: Load, decorators: str, second: str
+    load: Load, jobs: rrmq.Topic, decorators: str, second: str
 ) -> None:
     stale = load("mail", define(decorators, "a")).a
-    load("mail", "\n\n" + define(decorators, "a"))
-    stale.enqueue()
-    with pytest.raises(ValueError, match=r"mail.py:2, and is declared again at .*mail.py:[45].*name="):
+    load("mail", "\n\n" + define(decorators, second).replace("return", "return 2 *"))
+    rrmq.start_tasks()
+    assert jobs.wait_for(stale.enqueue().id, timeout=TIMEOUT) == second * 2
+    with pytest.raises(ValueError, match=r"mail.py:2, and is declared again for . at .*mail.py:[45].*name="):
         load("mail", define(decorators, "a") + define(decorators, second))
 
 
-def test_a_wrapper_that_two_modules_share_never_runs_the_other_function(load: Load, jobs: rrmq.Topic) -> None:
-    receipt = load("mail", define("helper", "welcome")).welcome.enqueue()
-    with pytest.raises(ValueError, match="already belongs to welcome"):
-        load("accounts", define("helper", "delete"))
-    declared.clear()
-    load("accounts", define("helper", "delete"))
-    rrmq.start_tasks()
-    with pytest.raises(rrmq.JobFailed, match="is for welcome, but this worker has delete"):
-        jobs.wait_for(receipt.id, timeout=TIMEOUT)
+def test_two_modules_cannot_share_a_name(load: Load) -> None:
+    load("mail", define("jobs.task(name='a')", "a"))
+    with pytest.raises(ValueError, match=r"already belongs to a at .*mail.py"):
+        load("accounts", define("jobs.task(name='a')", "a"))
 
 
-def test_a_factory_may_repeat_a_task_but_a_replaced_variant_is_refused(
-    load: Load, caplog: pytest.LogCaptureFixture
-) -> None:
+@pytest.mark.parametrize("source", [define("jobs.task bare", "a"), "create(1)"])
+def test_a_nested_function_needs_a_name(load: Load, source: str) -> None:
+    with pytest.raises(ValueError, match=r"nested function.*name=.*functools.wraps"):
+        load("mail", source)
+
+
+def test_each_task_of_a_factory_needs_its_own_name(load: Load, jobs: rrmq.Topic) -> None:
     create = load("mail", "").create
-    email, sms, latest = (create({"channel": each}) for each in ("email", "sms", "sms"))
-    latest.enqueue()
-    with pytest.raises(ValueError, match="declared again with other values"):
-        email.enqueue()
-    assert caplog.messages == []
-    sms.enqueue()
-    sms.using(delay=1).enqueue()
-    assert caplog.text.count("declared again") == 1
+    tasks = [create(each, name=each) for each in ("email", "sms")]
+    with pytest.raises(ValueError, match="already belongs"):
+        create("fax", name="sms")
+    rrmq.start_tasks()
+    assert [jobs.wait_for(each.enqueue().id, timeout=TIMEOUT) for each in tasks] == ["email", "sms"]
+
+
+@pytest.mark.parametrize(("decorator", "name"), [("jobs.task", "mail.a"), ("jobs.task(name='b')", "b")])
+def test_a_script_can_also_be_imported(load: Load, decorator: str, name: str) -> None:
+    module = load("mail", define(decorator, "a"))
+    assert runpy.run_path(module.__file__, run_name="__main__")["a"].name == module.a.name == name
+
+
+@pytest.mark.parametrize("file", ["<input 1>", "<input 2>"])
+def test_an_interactive_session_can_define_a_task_again(jobs: rrmq.Topic, file: str) -> None:
+    variables: dict[str, Any] = {"__name__": "session", "jobs": jobs}
+    for each in ("<input 1>", file):
+        exec(compile(define("jobs.task(name='a')", "a"), each, "exec"), variables)
+    with pytest.raises(ValueError, match="already belongs"):
+        exec(compile(define("jobs.task(name='a')", "b"), file, "exec"), variables)

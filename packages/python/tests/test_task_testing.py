@@ -20,12 +20,12 @@ DAY = date(2027, 1, 1)
 def test_an_eager_task_has_its_job_steps_retries_and_children(offline: rrmq.Topic) -> None:
     threads: list[int] = []
 
-    @offline.task
+    @offline.task(name="label")
     async def label(day: date) -> int:
         await label.job.sleep("print", 3600)
         return day.year
 
-    @offline.task(max_failures=2)
+    @offline.task(name="ship", max_failures=2)
     def ship() -> object:
         ship.job.step("charge", threads.append, threading.get_ident())
         values = [ship.job.call("label", label, DAY), ship.job.wait_for_signal("paid"), ship.job.id]
@@ -45,11 +45,11 @@ def test_an_eager_task_has_its_job_steps_retries_and_children(offline: rrmq.Topi
 def test_a_nested_failure_reaches_the_test_but_not_the_enclosing_task(offline: rrmq.Topic) -> None:
     dead: list[rrmq.DeadCall] = []
 
-    @offline.task(on_dead=dead.append)
+    @offline.task(name="fail", on_dead=dead.append)
     def fail(day: date) -> None:
         raise KeyError(day)
 
-    @offline.task(max_failures=3)
+    @offline.task(name="parent", max_failures=3)
     def parent() -> None:
         fail.enqueue(DAY)
 
@@ -63,7 +63,7 @@ def test_a_nested_failure_reaches_the_test_but_not_the_enclosing_task(offline: r
 async def test_async_tasks_use_the_awaiting_loop_and_never_a_blocked_one(offline: rrmq.Topic) -> None:
     loops = []
 
-    @offline.task
+    @offline.task(name="descend")
     async def descend(depth: int, is_awaited: bool) -> None:
         loops.append(asyncio.get_running_loop())
         if depth and is_awaited:
@@ -84,7 +84,7 @@ async def test_start_tasks_needs_no_server_and_supplies_the_loop_and_the_middlew
 ) -> None:
     loop = asyncio.get_running_loop()
 
-    @offline.task
+    @offline.task(name="check")
     async def check() -> bool:
         return asyncio.get_running_loop() is loop
 
@@ -100,7 +100,7 @@ def test_a_task_that_always_enqueues_itself_ends_the_test(
 ) -> None:
     monkeypatch.setattr("rrmq.testing._eager.DEPTH_MAX", 3)
 
-    @offline.task(max_failures=5)
+    @offline.task(name="poll", max_failures=5)
     def poll() -> None:
         poll.using(delay=60).enqueue()
 
@@ -129,7 +129,7 @@ async def test_redirected_tasks_use_the_server_until_the_block_ends(
     def square(value: int) -> int:
         return value**2
 
-    early, urls = offline.task(square), offline._transport.urls
+    early, urls = offline.task(square, name="early"), offline._transport.urls
     with capture(), redirect_tasks(",".join(cluster.urls)):
         late = rrmq.connect_async(urls).topic(offline.name).task(name="late")(square)
         [worker] = rrmq.start_tasks()
@@ -141,7 +141,7 @@ async def test_redirected_tasks_use_the_server_until_the_block_ends(
 
 
 def test_a_topic_answers_for_the_calls_of_a_test_without_a_server(offline: rrmq.Topic) -> None:
-    @offline.task
+    @offline.task(name="invert")
     def invert(value: int) -> float:
         invert.job.progress(50)
         return 1 / value
@@ -160,11 +160,11 @@ def test_a_topic_answers_for_the_calls_of_a_test_without_a_server(offline: rrmq.
 
 
 def test_a_test_reaches_a_real_call_only_by_its_own_id(jobs: rrmq.Topic, topic: rrmq.Topic) -> None:
-    @jobs.task
+    @jobs.task(name="remind")
     def remind() -> object:
         return remind.job.id
 
-    @jobs.task
+    @jobs.task(name="parent")
     def parent() -> object:
         return parent.job.call("child", remind)
 
@@ -192,7 +192,7 @@ def test_an_eager_hook_lacks_the_context_of_its_caller_as_on_a_worker(jobs: rrmq
         with web.app_context():
             return call_next()
 
-    @jobs.task(on_dead=lambda call: seen.append(flask.has_app_context()))
+    @jobs.task(name="fail", on_dead=lambda call: seen.append(flask.has_app_context()))
     def fail() -> None:
         seen.append(flask.has_app_context())
         raise KeyError

@@ -38,7 +38,7 @@ def test_a_task_stays_callable_and_its_job_has_the_body_of_a_django_task(jobs: r
 
 
 def test_an_invalid_call_publishes_nothing(jobs: rrmq.Topic) -> None:
-    @jobs.task
+    @jobs.task(name="remind")
     def remind(value: int) -> None: ...
 
     # mypy reports an unused comment if it accepts one of these calls.
@@ -104,13 +104,13 @@ async def test_async_tasks_share_a_loop_and_have_steps(jobs: rrmq.Topic, cluster
     async with rrmq.connect_async(cluster.urls) as client:
         topic, loops = client.topic(jobs.name), set()
 
-        @topic.task
+        @topic.task(name="double")
         async def double(value: int) -> int:
             loops.add(asyncio.get_running_loop())
             await double.job.sleep("pause", 0.01)
             return 2 * value
 
-        @jobs.task
+        @jobs.task(name="negate")
         def negate(value: int) -> int:
             return -value
 
@@ -184,7 +184,7 @@ def test_a_worker_stores_schedules_and_reports_those_that_are_left_over(
     ],
 )
 def test_an_invalid_schedule_stops_the_start(jobs: rrmq.Topic, given: Any, text: str) -> None:
-    @jobs.task
+    @jobs.task(name="report")
     @rrmq.periodic(**given)
     def report(shop: int) -> None: ...
 
@@ -214,7 +214,7 @@ def test_a_worker_that_may_not_store_schedules_still_runs_tasks(
 def test_retry_on_selects_the_exceptions_to_retry(
     offline: rrmq.Topic, error: Exception, attempts: int
 ) -> None:
-    @offline.task(retry_on=ConnectionError)
+    @offline.task(name="fail", retry_on=ConnectionError)
     def fail() -> None:
         raise error
 
@@ -248,12 +248,12 @@ def test_a_task_has_its_own_timeout_and_hook(jobs: rrmq.Topic) -> None:
 
 
 def test_a_job_calls_a_task_with_its_options(jobs: rrmq.Topic) -> None:
-    @jobs.task(key="{name}", dedup_id="{name}", max_failures=2, backoff_initial=0.001)
+    @jobs.task(name="greet", key="{name}", dedup_id="{name}", max_failures=2, backoff_initial=0.001)
     def greet(day: date, name: str) -> object:
         assert greet.job.attempt == 2
         return [day.year, greet.job.key, greet.job.priority]
 
-    @jobs.task
+    @jobs.task(name="parent")
     def parent() -> object:
         job: rrmq.Job = parent.job
         with pytest.raises(TypeError, match="cannot take these arguments"):
@@ -269,7 +269,7 @@ def test_other_libraries_can_call_a_task_like_a_function(
 ) -> None:
     ran = []
 
-    @offline.task
+    @offline.task(name="note")
     async def note() -> None:
         ran.append(True)
 
@@ -286,10 +286,10 @@ def test_the_advised_command_moves_only_the_calls_of_a_task_with_a_new_topic(
 
     monkeypatch.setattr("rrmq._tasks.runner.UNKNOWN_TASK_SECONDS", 0)
     jobs.task(name="removed")(first).enqueue()
-    receipt = jobs.task(export).enqueue(date.min)
+    receipt = jobs.task(export, name="export").enqueue(date.min)
     declared.clear()
     jobs.task(first)
-    target.task(export)
+    target.task(export, name="export")
     rrmq.start_tasks()
     with pytest.raises(rrmq.JobFailed) as failure:
         finish(jobs, receipt)
@@ -357,18 +357,18 @@ def test_a_schedule_uses_tz_or_warns(
 
 
 def test_a_job_maps_a_task_over_its_arguments(jobs: rrmq.Topic) -> None:
-    @jobs.task(key="{name}", dedup_id="{name}")
+    @jobs.task(name="greet", key="{name}", dedup_id="{name}")
     def greet(day: date, name: str = "all") -> object:
         return [day.year, greet.job.key, greet.job.priority]
 
-    @jobs.task
+    @jobs.task(name="in_thread")
     def in_thread() -> object:
         job: rrmq.Job = in_thread.job
         with pytest.raises(ValueError, match="shorter"):
             job.call_many("invalid", greet, [date.min], [])
         return job.call_many("greet", greet, [date.min, date.max], ["Ada", "Bo"], priority=9)
 
-    @jobs.task
+    @jobs.task(name="on_loop")
     async def on_loop() -> object:
         return await on_loop.job.call_many("greet", greet.using(priority=1), iter([date.min]))
 
@@ -378,7 +378,7 @@ def test_a_job_maps_a_task_over_its_arguments(jobs: rrmq.Topic) -> None:
 
 
 def test_a_schedule_takes_a_task_with_its_options(jobs: rrmq.Topic, client: rrmq.Client) -> None:
-    @jobs.task(key="{shop}", dedup_id="{shop}")
+    @jobs.task(name="report", key="{shop}", dedup_id="{shop}")
     def report(day: date, shop: str) -> object:
         return [day.year, report.job.key, report.job.attributes["tenant"]]
 

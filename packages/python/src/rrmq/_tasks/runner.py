@@ -2,7 +2,6 @@
 
 import inspect
 import shlex
-from collections.abc import Mapping
 from typing import Any
 
 from .._common.json import Json
@@ -20,7 +19,6 @@ from .async_options import adapt_options, call_hook
 from .calls import parse_body
 from .loops import TaskLoop
 from .mismatches import ShapeMismatch
-from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE
 from .rules import DeadCall
 from .running import (
     UNKNOWN_TASK_SECONDS,
@@ -58,10 +56,6 @@ def _check_moved(job: Job[Any], name: str, seconds: float) -> None:
     wait = f"waits for another worker, and becomes a dead letter when it is {seconds} s old"
     snooze_during_deploy(job._delivery, seconds, f"Job {job.id} {wait}. {text}")
     raise Reject(text)
-
-
-def _is_for_other_function(task: AnyTask, attributes: Mapping[str, str]) -> bool:
-    return bool(task._hidden_name) and attributes.get(FUNCTION_ATTRIBUTE) not in (None, task._hidden_name)
 
 
 def _load_call(task: AnyTask, job: Job[Any], seconds: float) -> tuple[list[Any], Json]:
@@ -133,11 +127,7 @@ class Runner:
     def _require_task(self, job: Job[Any]) -> AnyTask:
         if job.name is not None and not self.find(job.name):
             _check_moved(job, job.name, self._deploy_seconds)
-        task = require_task(job, self.find, self._deploy_seconds, "a module that the worker loads")
-        if _is_for_other_function(task, job.attributes):
-            text = f"The call is for {job.attributes[FUNCTION_ATTRIBUTE]}, but this worker has"
-            raise Reject(f"{text} {task._hidden_name} under the name {job.name!r}. {NAMING_ADVICE}")
-        return task
+        return require_task(job, self.find, self._deploy_seconds, "a module that the worker loads")
 
     def _handle_dead(self, job: DeadJob) -> object:
         task, copy = self.find(job.name or ""), current_delivery.get()
@@ -145,7 +135,7 @@ class Runner:
         if task is None and job.name and copy and UNKNOWN_TASK_TEXT not in job.reason:
             warning = f"The dead letter {job.id} waits for a worker that knows the task {job.name!r}."
             snooze_during_deploy(copy, self._deploy_seconds, warning)
-        if task and task._rules.on_dead and not _is_for_other_function(task, job.attributes):
+        if task and task._rules.on_dead:
             call = _to_dead_call(task, job, self._deploy_seconds)
             outcome = call_hook(task._rules.on_dead, self._loop, call)
             if isinstance(require_finished(outcome, "The hook on_dead"), BaseException):

@@ -13,7 +13,6 @@ from .._admin.topics import create_if_missing, encode_settings
 from .._common.call_shapes import check_options
 from .._common.durations import Duration
 from .._common.json import Json
-from .._common.log import log
 from .._common.receipt import AwaitableReceipt, Receipt
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
@@ -30,8 +29,8 @@ from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .async_marks import async_method, mark_async
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .loops import find_running_loop
+from .names import Definition, to_default_name
 from .options import TaskOptions, check_identifiers, parse_options, resolve_options
-from .origins import FUNCTION_ATTRIBUTE, NAMING_ADVICE, Origin, to_path
 from .rules import DeadCall, split_options
 
 P = ParamSpec("P")
@@ -39,7 +38,7 @@ R = TypeVar("R", covariant=True)
 
 # The tasks of this process, by the name of their topic and then by their own.
 declared: dict[str, dict[str, "BaseTask[..., Any]"]] = {}
-# This also has the tasks that a later declaration has replaced, which can still be enqueued.
+# This also has the tasks that a reload has replaced, which can still be enqueued.
 live_tasks: "WeakSet[AnyTask]" = WeakSet()
 current_job: ContextVar[Any] = ContextVar("current_job", default=None)
 
@@ -64,7 +63,10 @@ class TopicTaskOptions(TaskOptions, total=False):
     """The options of `topic.task`."""
 
     name: str
-    """The name of the task's jobs. The default is the function's path, such as "app.tasks.send_receipt"."""
+    """The name of the task's jobs. The default is the function's path, such as "app.tasks.send_receipt".
+
+    A nested function has no default. Two tasks of a topic cannot share a name.
+    """
     priority: int | None
     timeout: Duration | None
     """Replaces the worker's `job_timeout`. It cancels an async task.
@@ -97,7 +99,8 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise TypeError(f'Expected a function, as in @topic.task(name="welcome"), but got {function!r}.')
         check_options(given, TopicTaskOptions.__annotations__)
-        self._rules, options = split_options({"name": to_path(function), **given})
+        name = given["name"] if "name" in given else to_default_name(function)
+        self._rules, options = split_options({**given, "name": name})
         options = parse_options(options)
         check_identifiers(options, function)
         update_wrapper(self, function, updated=())
@@ -108,20 +111,18 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         self._topic = topic
         self._declaration = Declaration(self.name, function, options)
         self._overrides: Json = {}
-        self._origin = Origin(function)
-        # Another process may know another function under the name of the same wrapper.
-        self._hidden_name = "" if "name" in given else self._origin.hidden_name
+        self._definition = Definition(function)
         self._register()
 
     def _register(self) -> None:
         tasks = declared.setdefault(self._topic.name, {})
         earlier = tasks.get(self.name)
-        if (
-            earlier
-            and not self._runs_like(earlier)
-            and (place := self._origin.describe_conflict(earlier._origin))
-        ):
-            raise ValueError(f"The task name {self.name!r} already belongs to {place}. {NAMING_ADVICE}")
+        if earlier and not (self._runs_like(earlier) or self._definition.is_reload_of(earlier._definition)):
+            raise ValueError(
+                f"The task name {self.name!r} already belongs to {earlier._definition}, and is declared "
+                f"again for {self._definition}. Declare each task once, outside of functions such as "
+                'create_app(), or give each task its own name, as in @topic.task(name="welcome").'
+            )
         tasks[self.name] = self
         live_tasks.add(self)
         for listener in declaration_listeners:
@@ -129,19 +130,6 @@ class BaseTask(TaskRef[P], Generic[P, R]):
 
     def _runs_like(self, other: "BaseTask[..., Any]") -> bool:
         return self._declaration.function is other._declaration.function and self._rules == other._rules
-
-    def _check_not_replaced(self) -> None:
-        """Checks a task from a factory, whose latest declaration is the one that a worker runs."""
-        latest = declared.get(self._topic.name, {}).get(self.name, self)
-        if self._runs_like(latest) or latest._origin.is_reload_of(self._origin):
-            return
-        text = f"The task {self.name} was declared again with other values, which a worker would use."
-        if not latest._origin.has_same_constants(self._origin):
-            raise ValueError(f"{text} {NAMING_ADVICE}")
-        # Each call of `create_app` captures new objects, which are usually equivalent.
-        if not (self._origin.has_warned or latest._origin.has_same_objects(self._origin)):
-            self._origin.has_warned = True
-            log.warning("%s %s", text, NAMING_ADVICE)
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
         return self.func(*args, **kwargs)
@@ -189,10 +177,11 @@ class BaseTask(TaskRef[P], Generic[P, R]):
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
         body, types = dump_arguments(self._declaration, args, kwargs)
         options = resolve_options(self._declaration, list(args), dict(kwargs)) | self._overrides
-        own = {TYPES_ATTRIBUTE: types, FUNCTION_ATTRIBUTE: self._hidden_name}
         # A task may pass on the attributes of its own job, which describe another call.
-        given = {name: each for name, each in (options.get("attributes") or {}).items() if name not in own}
-        options["attributes"] = given | {name: each for name, each in own.items() if each}
+        attributes = options["attributes"] = dict(options.get("attributes") or {})
+        attributes.pop(TYPES_ATTRIBUTE, None)
+        if types:
+            attributes[TYPES_ATTRIBUTE] = types
         if options.get("dedup_id") is None:
             options |= {"dedup_until": None, "on_duplicate": None}
         elif options.get("dedup_until") is None:
@@ -204,7 +193,6 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
     def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
-        self._check_not_replaced()
         check_arguments(self._declaration, args, kwargs)
         return self._to_message(args, kwargs)
 
@@ -225,7 +213,6 @@ class BaseTask(TaskRef[P], Generic[P, R]):
 
     async def _send(self, sender: Transport, message: bytes, predecessor: str | None) -> Receipt:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
-        self._check_not_replaced()
         topic: BaseTopic = BaseTopic(sender, sender, self._topic._codec)
         try:
             return (await topic._publish([message], predecessor=predecessor))[0]

@@ -14,7 +14,6 @@ from .._messages.validation import check_message
 from .._publishing.local_jobs import finders
 from .._publishing.producer import BaseTopic
 from .._tasks.arguments import TYPES_ATTRIBUTE, load_arguments, parse_shape
-from .._tasks.origins import FUNCTION_ATTRIBUTE
 from .._tasks.task import AnyTask, declared, interceptors
 from .._transport.write_guard import refusing_writes
 from ._calls import RecordedJob, TaskCall
@@ -68,7 +67,7 @@ class Recorder:
         check_message(message)
         fields = json.loads(message)
         args, kwargs = load_arguments(task._declaration, fields["body"], parse_shape(fields["attributes"]))
-        for name in ("name", TYPES_ATTRIBUTE, FUNCTION_ATTRIBUTE):
+        for name in ("name", TYPES_ATTRIBUTE):
             fields["attributes"].pop(name, None)
         options = to_published({**fields, "topic": task._topic.name}).options
         id = f"{ID_PREFIX}{next(_numbers)}"

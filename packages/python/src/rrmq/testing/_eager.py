@@ -25,7 +25,7 @@ from .._platform.loop import has_loop
 from .._platform.process import can_start_loop
 from .._platform.threads import call_in_new_thread
 from .._publishing.producer import BaseTopic
-from .._tasks.loops import Loop, TaskLoop, find_running_loop, get_shared_loop
+from .._tasks.loops import Loop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
 from .._tasks.task import AnyTask, declared
 from ._caller_thread import CallerLoop, find_calling_thread, find_executor
@@ -78,19 +78,9 @@ def _extend_chain(*, is_async: bool) -> _Chain:
 
 
 class _Runner(Runner):
-    """Prefers the enqueued task to a later declaration, which belongs to another application object."""
-
-    def __init__(self, topic: str, loop: TaskLoop, options: WorkerOptions, task: AnyTask) -> None:
-        super().__init__(topic, loop, options)
-        self._task = task
-
     @property
     def _deploy_seconds(self) -> float:
         return 0  # No other worker can come in a test.
-
-    def find(self, name: str) -> AnyTask | None:
-        is_own = (self._topic, name) == (self._task._topic.name, self._task.name)
-        return self._task if is_own else super().find(name)
 
 
 def _call_hook_in(context: Context, hook: Callable[..., object], *args: object) -> object:
@@ -161,7 +151,7 @@ class _Eager(Recorder):
                 f"Tasks have enqueued each other {DEPTH_MAX} levels deep, most recently {task.name}. "
                 "To test a task that enqueues itself, call it directly inside capture()."
             )
-        topics = {name: self._create_topic(name, task, chain) for name in {*declared, call.topic}}
+        topics = {name: self._create_topic(name, chain) for name in {*declared, call.topic}}
         cluster = fill_cluster(topics[call.topic], message, self._options)
         cluster.topics = topics | cluster.topics
         cluster.root.id = call.id
@@ -170,7 +160,7 @@ class _Eager(Recorder):
         if outcome.state == "dead" and self._propagates:
             chain.errors.append(outcome.error or JobFailed(call.topic, call.id, outcome.reason or ""))
 
-    def _create_topic(self, name: str, task: AnyTask, chain: _Chain) -> Topic:
+    def _create_topic(self, name: str, chain: _Chain) -> Topic:
         own, started, context = self._started.get(name, (None, {}, self._context))
         free = (each for each in (own, *chain.awaiting) if each and each not in chain.blocked)
         running = next((each for each in free if each.is_running()), None)
@@ -181,7 +171,7 @@ class _Eager(Recorder):
         given: Any = {
             key: each for key, each in self._options.items() if key in WorkerOptions.__annotations__
         }
-        runner = _Runner(name, loop, started | given, task)
+        runner = _Runner(name, loop, started | given)
         # Without the worker's setup, the caller's context stands in for it. With it, a hook must not see
         # the caller's context, such as that of a Flask request, which it would lack on a worker.
         if name in self._started or given.get("middleware"):
