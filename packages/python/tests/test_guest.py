@@ -106,6 +106,15 @@ except RuntimeError as error:
     seen.append(str(error))
 assert "gevent has patched" in seen[0]
 """,
+    "refuses to run with the selector of gevent": """
+from gevent import monkey
+monkey.patch_all(ssl=False, thread=False)
+try:
+    topic.start(print)
+except RuntimeError as error:
+    seen.append(str(error))
+assert "gevent has patched" in seen[0]
+""",
 }
 
 

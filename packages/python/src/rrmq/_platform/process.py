@@ -27,19 +27,30 @@ def has_native_threads() -> bool:
     return not (has_green_threads() or (eventlet and eventlet.is_monkey_patched("thread")))
 
 
+# The SDK chooses its queues when it is imported.
+HAD_NATIVE_THREADS = has_native_threads()
+
+
 def can_start_loop() -> bool:
     """Returns whether an event loop can run in a new thread. Green sockets alone do not prevent that."""
-    if not has_native_threads():
-        return False
-    # This selector works only in the thread that has created it.
-    return not selectors.DefaultSelector.__module__.startswith("gevent")
+    return has_native_threads() and not _has_green_selector()
+
+
+def _has_green_selector() -> bool:
+    """Returns whether the default selector is gevent's, which works only in the thread that creates it."""
+    return selectors.DefaultSelector.__module__.startswith("gevent")
 
 
 def require_real_threads() -> None:
-    if has_green_threads():
+    if has_green_threads() or _has_green_selector():
         raise RuntimeError(
             "A worker cannot run in a process that gevent has patched, because a busy handler would keep it "
             "from extending its leases. Run the worker in a separate process, for example with rrmq-worker."
+        )
+    if HAD_NATIVE_THREADS and not has_native_threads():
+        raise RuntimeError(
+            "A worker cannot run, because eventlet patched the process after rrmq was imported. "
+            "Call eventlet.monkey_patch() before any other import."
         )
 
 

@@ -10,10 +10,10 @@ from contextlib import suppress
 from queue import SimpleQueue as SimpleQueue
 from typing import TypeVar
 
-from .process import has_native_threads
+from .process import HAD_NATIVE_THREADS
 
 # A green thread that waits for the native queue would block all other green threads.
-if has_native_threads():
+if HAD_NATIVE_THREADS:
     with suppress(ImportError):  # Only CPython is sure to have the native module.
         from _queue import SimpleQueue as SimpleQueue
 
