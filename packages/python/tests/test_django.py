@@ -8,7 +8,9 @@ import sys
 import threading
 import unittest
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import nullcontext, suppress
+from contextvars import copy_context
 from typing import Any
 
 import django
@@ -17,10 +19,12 @@ import pytest
 from asgiref.sync import async_to_sync, sync_to_async
 from cluster import ROOT, TIMEOUT, Cluster, until
 from django.conf import settings
+from django.core.cache import caches
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management import CommandError, call_command
 from django.db import DatabaseError, connections, transaction
 from django.test import TestCase, override_settings
+from django.utils import timezone, translation
 from django.utils.module_loading import autodiscover_modules, import_string
 from postgres import Postgres, start_postgres
 
@@ -222,6 +226,10 @@ async def await_enqueue(task: Any, *args: object) -> None:
     await task.enqueue(*args)
 
 
+async def enqueue_in_thread(task: Any, *args: object) -> None:
+    await asyncio.to_thread(task.enqueue, *args)
+
+
 async def pass_on(_job: object, call_next: Any) -> object:
     return await call_next()
 
@@ -230,6 +238,7 @@ ENQUEUES: dict[str, Callable[..., object]] = {
     "a plain call": lambda task, *args: task.enqueue(*args),
     "async_to_sync": lambda task, *args: async_to_sync(task.enqueue)(*args),
     "await": lambda task, *args: async_to_sync(await_enqueue)(task, *args),
+    "to_thread": lambda task, *args: async_to_sync(enqueue_in_thread)(task, *args),
 }
 
 
@@ -290,6 +299,102 @@ def test_a_regular_task_keeps_its_async_subtasks_in_the_transaction_of_an_async_
     with transaction.atomic(), eager(middleware=middleware):
         async_to_sync(test)()
         assert seen == [query("default", "SELECT txid_current()")] * 3
+
+
+@pytest.mark.parametrize("middleware", [[], [pass_on]])
+@pytest.mark.parametrize("is_test_async", [False, True])
+def test_tasks_that_are_enqueued_through_threads_stay_in_the_transaction_of_the_test(
+    offline: rrmq.Topic, is_test_async: bool, middleware: list[Any]
+) -> None:
+    seen: list[int] = []
+
+    @offline.task(name="record")
+    async def record() -> None:
+        seen.append(await sync_to_async(query)("default", "SELECT txid_current()"))
+
+    @offline.task(name="regular")
+    def regular() -> None:
+        seen.append(query("default", "SELECT txid_current()"))
+        record.enqueue()
+
+    @offline.task(name="dispatch")
+    async def dispatch() -> None:
+        await asyncio.gather(*map(enqueue_in_thread, [record, regular, record, regular]))
+
+    with transaction.atomic(), eager(middleware=middleware):
+        (async_to_sync(dispatch.aenqueue) if is_test_async else dispatch.enqueue)()
+        assert seen == [query("default", "SELECT txid_current()")] * 6
+
+
+def enqueue_in_pool(task: Any) -> None:
+    with ThreadPoolExecutor() as pool:
+        pool.submit(copy_context().run, task.enqueue).result()
+
+
+@pytest.mark.parametrize("middleware", [[], [pass_on]])
+@pytest.mark.parametrize("enqueue", [enqueue_in_pool, lambda task: asyncio.run(task.aenqueue())])
+def test_an_eager_call_does_not_wait_for_a_thread_that_waits_for_it(
+    offline: rrmq.Topic, enqueue: Callable[[Any], None], middleware: list[Any]
+) -> None:
+    @offline.task(name="count")
+    async def count() -> int:
+        return await sync_to_async(int)()
+
+    @offline.task(name="dispatch")
+    def dispatch() -> None:
+        enqueue(count)
+
+    async def test() -> None:
+        await sync_to_async(enqueue)(count)
+
+    with eager(middleware=middleware) as calls:
+        dispatch.enqueue()
+        async_to_sync(test)()
+    assert [each.outcome and each.outcome.state for each in calls] == ["completed"] * 3
+
+
+def localize(_job: object, call_next: Callable[[], object]) -> object:
+    with translation.override("de"), timezone.override("Asia/Tokyo"):
+        return call_next()
+
+
+async def localize_async(_job: object, call_next: Any) -> object:
+    with translation.override("de"), timezone.override("Asia/Tokyo"):
+        return await call_next()
+
+
+@pytest.mark.parametrize("is_eager", [False, True])
+@pytest.mark.parametrize(
+    "middleware", [[localize], [localize_async], [localize, pass_on], [pass_on, localize]]
+)
+def test_every_task_has_the_language_and_the_time_zone_of_its_middleware(
+    jobs: rrmq.Topic, middleware: list[Any], is_eager: bool
+) -> None:
+    def describe() -> list[str]:
+        return [translation.gettext("Monday"), timezone.get_current_timezone_name()]
+
+    async def describe_async() -> list[str]:
+        assert await sync_to_async(describe)() == describe()
+        return describe()
+
+    tasks: list[Any] = [jobs.task(describe, name="regular"), jobs.task(describe_async, name="async")]
+    with eager() if is_eager else nullcontext():
+        rrmq.start_tasks(middleware=middleware)
+        results = [jobs.wait_for(each.enqueue().id, timeout=TIMEOUT) for each in tasks]
+    assert results == [["Montag", "Asia/Tokyo"]] * 2
+
+
+def test_async_tasks_reuse_their_cache_clients(jobs: rrmq.Topic) -> None:
+    clients: list[object] = []
+
+    @jobs.task(name="read")
+    async def read() -> None:
+        clients.append(caches["default"])
+
+    rrmq.start_tasks()
+    for _ in range(2):
+        jobs.wait_for(read.enqueue().id, timeout=TIMEOUT)
+    assert clients[0] is clients[1]
 
 
 def test_eager_tasks_keep_their_loop_and_leave_asgiref_as_it_was(offline: rrmq.Topic) -> None:

@@ -1,7 +1,7 @@
 """Behavior that depends on private attributes of other libraries, and would fail silently if they changed.
 
 `test_rows.py` covers those of SQLAlchemy. `test_django.py` covers Django's mark on the transaction of a
-`TestCase`, and the executors of asgiref.
+`TestCase`, and the executors and contexts of asgiref.
 """
 
 import json

@@ -19,6 +19,16 @@ def copy_for_threads() -> Context:
     return context
 
 
+def adopt_context(context: Context) -> None:
+    """Sets the variables of a context that comes from another thread of the same job."""
+    for variable, value in context.items():
+        variable.set(value)
+    # asgiref 3.12 and later hide Django's state from another thread until this function moves it there.
+    # It has no public equivalent.
+    if restore := getattr(sys.modules.get("asgiref.sync"), "_restore_context", None):
+        restore(context)
+
+
 def isolate() -> AbstractContextManager[object]:
     """Copies the objects that libraries change in place, which copies of a context would share."""
     decimal.setcontext(decimal.getcontext().copy())

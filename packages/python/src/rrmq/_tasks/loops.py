@@ -14,6 +14,7 @@ from time import monotonic
 from typing import Any, NoReturn, ParamSpec, TypeVar
 
 from .._common.log import log
+from .._consuming.context import adopt_context
 from .._consuming.job import current_consumer
 from .._messages.delivery import Delivery, current_delivery
 from .._platform.threads import SimpleQueue
@@ -147,8 +148,7 @@ class _Call:
         if not self.outcome.set_running_or_notify_cancel():
             return
         # The task of an async middleware lacks the variables that the thread has set in the meantime.
-        for variable, each in self._context.items():
-            variable.set(each)
+        adopt_context(self._context)
         _current_call.set(self)
         _waiting_task.set(None)
         try:
@@ -199,6 +199,7 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
     outcome = _Outcome()
 
     def run() -> None:
+        adopt_context(copy_context())
         _waiting_task.set((call, inbox))
         try:
             outcome.set_result(function())

@@ -8,10 +8,12 @@ application's connection pools do not work. asgiref has no public API for this i
 import sys
 from collections.abc import Callable
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
+from contextvars import Context, copy_context
 from functools import partial
 from threading import Thread, current_thread
 from typing import Any, TypeVar
 
+from .._consuming.context import ASGIREF_LOCAL, adopt_context
 from .._tasks.loops import Loop, Work, _current_call
 from ._activity import WatchedLoop
 
@@ -33,6 +35,20 @@ def find_calling_thread(executor: Executor | None) -> Thread:
     return getattr(executor, "_work_thread", None) or current_thread()
 
 
+def find_waiting_executor() -> Executor | None:
+    """Returns the executor of the calling code's asyncio task, unless that executor's thread is busy with it.
+
+    The calling code may be that task, or a function that the task has passed to `asyncio.to_thread`.
+    """
+    context, own = copy_context(), Context()
+    own.run(adopt_context, context)
+    executor = own.run(find_executor)
+    thread = find_calling_thread(executor)
+    # A function in `sync_to_async` may have started the current thread, and be waiting for it.
+    owners = (getattr(each, "thread_id", None) for key, each in context.items() if key.name == ASGIREF_LOCAL)
+    return None if thread is current_thread() or thread.ident in owners else executor
+
+
 def _call(outcome: Future[T], function: Callable[[], T]) -> None:
     if not outcome.set_running_or_notify_cancel():
         return
@@ -51,13 +67,15 @@ def _call(outcome: Future[T], function: Callable[[], T]) -> None:
 class _JobThread(Executor):
     """Uses the job's thread while that waits for the task. Create it in the task."""
 
-    def __init__(self) -> None:
+    def __init__(self, thread: Thread) -> None:
         self._call = _current_call.get()
         self._afterward = ThreadPoolExecutor(1)
+        # The name is that of asgiref's own executor.
+        self._work_thread = thread
 
     def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
-        if self._call.has_returned:
-            # The task has started another asyncio task, which outlives it.
+        # Another asyncio task can outlive the task, and the job's thread can run a loop of its own.
+        if self._call.has_returned or current_thread() is self._work_thread:
             return self._afterward.submit(function, *args, **kwargs)
         outcome: Future[T] = Future()
         self._call.inbox.put(partial(_call, outcome, partial(function, *args, **kwargs)))
@@ -75,11 +93,12 @@ class CallerLoop(WatchedLoop):
     def run(self, work: Work) -> Any:
         if not _find_asgiref() or (self._is_caller_async and not self._executor):
             return super().run(work)
+        thread = current_thread()
 
         async def run_with_executor() -> object:
             # A task shares its context with an async middleware.
             executors, before = _find_asgiref().AsyncToSync.executors, find_executor()
-            executors.current = self._executor or _JobThread()
+            executors.current = self._executor or _JobThread(thread)
             try:
                 return await work()
             finally:

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from contextvars import Context, ContextVar
 from dataclasses import dataclass, field, replace
 from functools import partial
+from inspect import iscoroutinefunction
 from itertools import count
 from threading import Thread, current_thread
 from typing import Any
@@ -28,7 +29,7 @@ from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, find_running_loop, get_shared_loop
 from .._tasks.runner import Runner
 from .._tasks.task import AnyTask, declared
-from ._caller_thread import CallerLoop, find_calling_thread, find_executor
+from ._caller_thread import CallerLoop, find_calling_thread, find_executor, find_waiting_executor
 from ._calls import TaskCall
 from ._capture import Recorder
 from ._cluster import Topic
@@ -55,7 +56,7 @@ class _Chain:
     # The loops that await a call, and those whose threads are blocked in one.
     awaiting: tuple[Loop, ...] = ()
     blocked: tuple[Loop, ...] = ()
-    # Whether the latest call came from an event loop, and where that caller's `sync_to_async` calls run.
+    # Whether the latest call came from async code, and where that caller's `sync_to_async` calls run.
     is_async: bool = False
     executor: Executor | None = None
     # The thread in which the latest call runs if its task is a regular function.
@@ -70,11 +71,11 @@ _current_chain: ContextVar[_Chain] = ContextVar("current_chain")
 def _extend_chain(*, is_async: bool) -> _Chain:
     """Returns the chain for a new call, with the place where its `sync_to_async` calls run."""
     chain = _current_chain.get(_Chain())
-    executor = find_executor() if is_async else None
     # A regular task that async code has called runs outside the test's thread, so it passes on its executor.
-    if chain.is_async and chain.thread is find_calling_thread(executor):
+    if chain.is_async and chain.thread is find_calling_thread(find_executor() if is_async else None):
         return chain
-    return replace(chain, is_async=is_async, executor=executor)
+    executor = find_waiting_executor()
+    return replace(chain, is_async=is_async or executor is not None, executor=executor)
 
 
 class _Runner(Runner):
@@ -120,7 +121,14 @@ class _Eager(Recorder):
         chain = _extend_chain(is_async=loop is not None)
         if loop:
             chain = replace(chain, blocked=(*chain.blocked, loop))
-        return copy_for_threads().run(self._run, task, message, self._record(task, message), chain)
+        context, run = copy_for_threads(), partial(self._run, task, message, self._record(task, message))
+        is_handed_over = not loop and chain.thread is not current_thread()
+        if is_handed_over and chain.executor and not iscoroutinefunction(task.func):
+            # Only the executor's thread has the test's transaction. The task then lends it to its own calls.
+            return chain.executor.submit(
+                context.run, run, replace(chain, is_async=False, executor=None)
+            ).result()
+        return context.run(run, chain)
 
     async def aenqueue(self, task: AnyTask, message: bytes) -> Receipt:
         __tracebackhide__ = True
@@ -193,7 +201,8 @@ def eager(*, propagate: bool = True, **options: Unpack[EagerOptions]) -> Iterato
     `start_tasks` returns idle workers, whose options and event loop apply to the calls. Without that loop, an
     async task runs on the loop that awaits the call, or else on a background loop. A regular task runs in the
     caller's thread, unless the call is awaited. The `sync_to_async` calls of an async task run where those of
-    its caller would, so they share the transaction of Django's `TestCase`.
+    its caller would, so they share the transaction of Django's `TestCase`. So does a regular task that async
+    code enqueues through `asyncio.to_thread`.
     """
     check_options(options, EagerOptions.__annotations__)
     with _Eager(options, propagates=propagate).intercepting() as calls:
