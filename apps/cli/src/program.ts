@@ -43,7 +43,6 @@ import {
 import type { Invocation } from './hints.ts';
 import { type Io, OutputClosed, tryWrite } from './io.ts';
 import { outputFormats } from './output.ts';
-import { suggestCommand, suggestOption, suggestState } from './suggestions.ts';
 import { onOneLine, asSentence } from './terminal/text.ts';
 import { parseDuration } from './units.ts';
 
@@ -128,7 +127,6 @@ export function buildProgram(io: Io, version: string, help = noHelp()): Command 
       'Forward proxy for requests to the cluster (default: HTTP_PROXY or HTTPS_PROXY if NODE_USE_ENV_PROXY is 1)',
     )
     .details(`${exitCodesHelp}\n\n${examples}`)
-    .showSuggestionAfterError(false)
     .configureHelp({
       minWidthToWrap: WRAP_COLUMNS_MIN,
       optionDescription,
@@ -246,22 +244,15 @@ async function endParsing(io: Io, error: CommanderError, help: HelpText): Promis
     await tryWrite(io.stderr, help.err);
   } else {
     const { command } = help;
-    const problem = asSentence(error.message.replace(/^error: (?:command-argument )?/, ''));
-    const what = [problem, command && suggest(command, error)].join(' ').trim();
+    // Commander puts its suggestion in parentheses on a second line.
+    const sentences = error.message
+      .replace(/^error: (?:command-argument )?/, '')
+      .split(/\n\((.*\?)\)$/, 2);
+    const what = sentences.map(asSentence).join(' ');
     const path = command === undefined ? 'rrmq' : pathOf(command);
     await report(io, [what.replaceAll('\n', ' ')], `Run \`${path} --help\` for usage.`);
   }
   return exitCodes.usage;
-}
-
-/** Returns what the user may have meant by a word that `command` refused. Commander names the word only in its message. */
-function suggest(command: Command, { code, message }: CommanderError): string | undefined {
-  if (code === 'commander.unknownCommand') return suggestCommand(command, command.args);
-  const [, flag] = /^error: unknown option '(.*)'$/.exec(message) ?? [];
-  if (flag !== undefined) return suggestOption(command, flag);
-  const [, state] =
-    /^error: option '--state <state>' argument '(.*)' is invalid/.exec(message) ?? [];
-  return state === undefined ? undefined : suggestState(command, state);
 }
 
 /** Writes the error and its hint to standard error. Ignores write failures. */

@@ -13,8 +13,7 @@ const read = (path: string): string => readFileSync(new URL(path, root), 'utf8')
 const lines = ['packages/http-server', 'packages/queue', 'packages/sqs', 'apps/node', 'apps/cli']
   .flatMap((folder) =>
     readdirSync(new URL(`${folder}/src`, root), { recursive: true, encoding: 'utf8' })
-      // The synonyms are the flags of other programs.
-      .filter((file) => file.endsWith('.ts') && file !== 'synonyms.ts')
+      .filter((file) => file.endsWith('.ts'))
       .flatMap((file) => read(`${folder}/src/${file}`).split('\n')),
   )
   .filter((line) => !/^\s*(?:\/[/*]|\*)/.test(line));

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { Command, CommanderError, Option } from 'commander';
 import type { DevFlags } from '../dev/dev-plan.ts';
 import { readManifest } from '../manifest.ts';
@@ -32,6 +33,7 @@ export function buildProgram({ version, saveCodeCache }: ProgramOptions): Comman
     )
     .addHelpText('after', HELP_FOOTER)
     .action(async (config: string | undefined, index: string | undefined, flags: Flags) => {
+      if (config !== undefined) refuseUnknownCommand(program, config, index);
       const { exitWith } = await import('./run-node.ts');
       const { NodeFailure } = await import('../process/node-failure.ts');
       try {
@@ -49,6 +51,20 @@ export function buildProgram({ version, saveCodeCache }: ProgramOptions): Comman
   addBackupHelpers(program);
   refuseIgnoredOptions(program);
   return program;
+}
+
+/**
+ * Reports a plain word that is neither a command nor a file. Commander takes any word for the config
+ * file, so it suggests a command only in a program that has nothing but commands.
+ */
+function refuseUnknownCommand(program: Command, word: string, index = ''): void {
+  if (!/^[a-z][a-z-]*$/i.test(word) || /^\d+$/.test(index) || existsSync(word)) return;
+  const commands = new Command()
+    .copyInheritedSettings(program)
+    .helpCommand(false)
+    .showHelpAfterError('No config file has that name either. Run `rrmq-node --help` for usage.');
+  for (const each of program.createHelp().visibleCommands(program)) commands.command(each.name());
+  commands.parse([word], { from: 'user' });
 }
 
 /** Adds the hidden commands that `rrmq backup` runs. */

@@ -212,6 +212,8 @@ describe('arguments', () => {
   it.each([
     ['no index', ['good.json'], 'The node index is missing'],
     ['an unknown flag', ['good.json', '0', '--data'], "unknown option '--data'"],
+    ['a mistyped command', ['verfy', 'data'], "unknown command 'verfy'\n(Did you mean verify?)"],
+    ['a missing config file', ['verfy', '0'], 'Config file verfy does not exist.'],
     ['a wrong setting', ['good.json', '0', '--heartbeat-ms', 'x'], '"x" for --heartbeat-ms'],
   ])('%s: exit code 2 and a clear error', async (_, args, words) => {
     using folder = new TempFolder();
