@@ -12,6 +12,7 @@ catalog:
   '@aws-sdk/client-sqs': 3.1193.0
   '@aws-sdk/xml-builder': ^3.972.45
   '@dbos-inc/dbos-sdk': 5.3.0
+  '@exodus/bytes': 1.16.0
   '@nats-io/jetstream': 3.3.1
   '@nats-io/transport-node': 3.3.1
   '@nestjs/common': 11.2.14

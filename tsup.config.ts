@@ -25,6 +25,7 @@ const entries = [
   'src/testing/index.ts',
   'src/features/index.ts',
   'src/openapi/index.ts',
+  'src/system/index.ts',
 ];
 
 /** Builds a library, leaving its dependencies as imports. */

@@ -44,6 +44,7 @@ const featuresEntry = '@rrmq/contract/features';
 const internalEntries: readonly string[] = [
   '@rrmq/client/internal',
   '@rrmq/contract/internal',
+  '@rrmq/contract/system',
   '@rrmq/http-server/internal',
   '@rrmq/queue/internal',
   '@rrmq/raft/internal',

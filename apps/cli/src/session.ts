@@ -9,7 +9,7 @@ import {
   RrmqError,
   connect,
 } from '@rrmq/client';
-import { readFileText } from '@rrmq/contract/internal';
+import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
 import { usageFailure } from './failure.ts';
 import { describeError } from './hints.ts';
 import { type Io, reasonOf } from './io.ts';
@@ -134,9 +134,11 @@ function checkToken(io: Io, token: string, source: string): string {
   throw usageFailure(what, 'Use a token printed by `rrmq token create`, or the admin token.');
 }
 
-function readCaFile(file: string | undefined): Buffer | undefined {
+const PEM_HINT = 'Pass a PEM file. Convert other formats to PEM with `openssl`.';
+
+function readCaFile(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
-  const ca = readOptionFile(file, '--ca');
+  const ca = readOptionText(file, '--ca', PEM_HINT);
   if (isAccepted({ ca })) return ca;
   const what = `--ca "${file}" does not contain a PEM certificate.`;
   throw usageFailure(
@@ -156,8 +158,8 @@ function readClientCertificate({
       'Pass the certificate with --client-cert.',
     );
   }
-  const cert = readOptionFile(clientCert, '--client-cert');
-  const key = clientKey === undefined ? cert : readOptionFile(clientKey, '--client-key');
+  const cert = readOptionText(clientCert, '--client-cert', PEM_HINT);
+  const key = clientKey === undefined ? cert : readOptionText(clientKey, '--client-key', PEM_HINT);
   if (isAccepted({ cert, key })) return { cert, key };
   const what = isAccepted({ ca: cert })
     ? `"${clientKey ?? clientCert}" does not contain the private key of the client certificate.`
@@ -191,10 +193,10 @@ function isAccepted(options: ConnectOptions): boolean {
 }
 
 /** Reads the text file that `option` names. */
-export function readOptionText(file: string, option: string): string {
-  const read = readFileText(readOptionFile(file, option));
-  if (read.ok) return read.text;
-  throw usageFailure(`${option} "${file}" ${read.problem}.`, asSentence(read.next));
+export function readOptionText(file: string, option: string, hint: string = NOT_TEXT.hint): string {
+  const text = decodeText(readOptionFile(file, option));
+  if (text !== undefined) return text;
+  throw usageFailure(`${option} "${file}" ${NOT_TEXT.problem}.`, hint);
 }
 
 function readOptionFile(file: string, option: string): Buffer {

@@ -58,8 +58,12 @@ describe('rrmq flow publish', () => {
 
   it.each([
     [' ', 2, 'Standard input is empty'],
-    [`[${FIRST},\n]`, 2, 'not valid JSON at line 2, column 1'],
-    [`${FIRST}\n{name: 1}`, 2, 'not valid JSON at line 2, column 2'],
+    [`[${FIRST},\n]`, 2, "not valid JSON: Unexpected token ']'."],
+    [
+      `${FIRST}\n{name: 1}`,
+      2,
+      'Line 2 of standard input is not valid JSON: Expected property name',
+    ],
     [`[${FIRST}, ${LAST.replace('after', 'needs')}]`, 2, /Step 2 .*needs/],
     [`[${FIRST}, ${LAST.replace('["first"]', '"first"')}]`, 2, /Step 2 .*after must be an array/],
     [FIRST.replace('"T"', '""'), 2, /Step 1 .*: topic must not be empty/],

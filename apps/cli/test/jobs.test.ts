@@ -221,16 +221,18 @@ describe('rrmq work --result', () => {
   });
 });
 
-describe('JSON that is wrapped in other text', () => {
+describe('text that resembles JSON', () => {
   const WARNING = 'is not valid JSON, so it is';
 
   it.each([
-    ['// From legal\n{"ok":true}', true],
-    ['# From legal\r\n\r\n[1, 2]', true],
-    ['/* From\nlegal */ {"ok":true,}', true],
-    ['<!-- From legal -->\nfalse', true],
-    ['```json\n{"ok":true}\n```', true],
-    ['Here it is:\n~~~\n// From legal\n["a"]\n~~~\nThanks', true],
+    ['{"ok":true} // From legal', true],
+    ['[{ok: true}]', true],
+    ['// From legal\n{"ok":true}', false],
+    ['# From legal\r\n\r\n[1, 2]', false],
+    ['/* From\nlegal */ {"ok":true,}', false],
+    ['<!-- From legal -->\nfalse', false],
+    ['```json\n{"ok":true}\n```', false],
+    ['Here it is:\n~~~\n// From legal\n["a"]\n~~~\nThanks', false],
     ["'{ok:true}'", true],
     ['# Notes\n[A link](notes.md)', false],
     ['```sh\nls\n```', false],
@@ -248,9 +250,9 @@ describe('JSON that is wrapped in other text', () => {
   it('stays text in the results of a worker, which warns once', async () => {
     const { id } = await topic.publish('first');
     await topic.publish('second');
-    const { err } = await work('echo "# Done"; echo "[1]"', '--result');
+    const { err } = await work('echo "{done: 1}"', '--result');
     expect(err.split(WARNING)).toHaveLength(2);
-    expect(await topic.waitFor(id)).toBe('# Done\n[1]');
+    expect(await topic.waitFor(id)).toBe('{done: 1}');
   });
 });
 

@@ -56,6 +56,12 @@ describe('rrmq publish', () => {
       [{ a: 1 }, { a: 2 }],
     ],
     ['lines in UTF-16', ['--lines'], [Buffer.from('\uFEFFä\r\nb', 'utf16le')], ['ä', 'b']],
+    [
+      'UTF-16 whose characters contain the byte of a line feed',
+      ['--lines'],
+      [Buffer.from('\uFEFF上\u0A05\n😊\n', 'utf16le').swap16()],
+      ['上\u0A05', '😊'],
+    ],
     ['JSON after a byte order mark', [], ['\uFEFF{"a":1}\r\n'], [{ a: 1 }]],
     ['an argument that starts with a byte order mark', ['\uFEFF{"a":1}'], [], [{ a: 1 }]],
     [
@@ -78,20 +84,22 @@ describe('rrmq publish', () => {
   });
 
   it.each([
-    [['{"a":1,}'], 'Job 1', '1, column 8: trailing commas are not allowed'],
-    [
-      ['x', '{id:1}', '{id:2}'],
-      'Job 2',
-      '1, column 2: property names and strings must be in double',
-    ],
+    [['{"a":1,}'], 'Job 1', 'Expected double-quoted property name in JSON at position 7'],
+    [['x', '{id:1}', '{id:2}'], 'Job 2', "Expected property name or '}' in JSON at position 1"],
   ])('warns that %j is published as text', async (texts, what, why) => {
     const ran = await real.run(['publish', topic, ...texts]);
     expect(ran).toMatchObject({ code: 0, out: '' });
     expect(ran.err).toContain(
-      `warning: ${what} is not valid JSON, so it is published as text (line ${why}`,
+      `warning: ${what} is not valid JSON, so it is published as text: ${why}`,
     );
     expect(ran.err.split('\n')).toHaveLength(2);
     expect(await real.bodies(topic)).toEqual(texts);
+  });
+
+  it('warns of UTF-16 without a byte order mark, which can be valid UTF-8', async () => {
+    const stdin = [Buffer.from('a\nb', 'utf16le')];
+    const { err } = await real.run(['publish', topic, '--lines'], { stdin });
+    expect(err).toMatch(/^warning: Line 1 of standard input contains a NUL character\. .*\n$/);
   });
 
   it('preserves JSON numbers that JavaScript cannot represent', async () => {
@@ -194,13 +202,13 @@ describe('rrmq publish rejects', () => {
       'lines in Latin-1',
       ['--lines'],
       Buffer.from('a\nbé', 'latin1'),
-      'Line 2 of standard input is not valid UTF-8 at column 2 (that byte is "é" in Windows-1252)',
+      'Line 2 of standard input is not valid text in UTF-8',
     ],
     [
       'invalid JSON lines',
       ['--jsonl'],
       '1\n{x\n',
-      'Line 2 of standard input is not valid JSON at column 2',
+      'Line 2 of standard input is not valid JSON: Expected property name',
     ],
     [
       'lines that are not job objects',
@@ -223,7 +231,12 @@ describe('rrmq publish rejects', () => {
       '[\n {"a":1}\n]',
       "jq -c '.[]'` for an array",
     ],
-    ['CSV input', ['--jsonl'], 'id,name\n1,a\n', 'not valid JSON at column 1: unexpected "id"'],
+    [
+      'CSV input',
+      ['--jsonl'],
+      'id,name\n1,a\n',
+      'Line 1 of standard input is not valid JSON: Unexpected token.',
+    ],
     [
       'lines that end in a bare carriage return',
       ['--lines'],
@@ -234,7 +247,7 @@ describe('rrmq publish rejects', () => {
       'a compressed file',
       ['--jsonl'],
       gzipSync('1\n'),
-      'Standard input is compressed with gzip.\nnext: Decompress it',
+      '\nnext: Save it as UTF-8, or unpack it if it is compressed.',
     ],
     ['input that is only a byte order mark', [], '\uFEFF', 'Standard input is empty.'],
   ])('%s, and explains why', async (_what, args, input, words) => {
@@ -250,7 +263,7 @@ describe('rrmq publish rejects', () => {
     const ran = await real.run(['publish', topic, '-f', file]);
     expect(ran).toMatchObject({ code: 1, out: '' });
     expect(ran.err).toContain(
-      `File "${file}" is not valid JSON at line 2, column 12: comments are not allowed.`,
+      `File "${file}" is not valid JSON: Expected double-quoted property name in JSON at position 13`,
     );
     expect(await real.bodies(topic)).toEqual([]);
   });

@@ -151,37 +151,19 @@ describe('POST /v1/topics/{topic}/messages with NDJSON', () => {
 });
 
 describe('Rejected lines', () => {
+  const invalidAt = (place: string) =>
+    malformed(`Invalid JSON at column ${place}. Each line must contain one complete message.`);
+  const notUtf8 = malformed('The line is not valid UTF-8. Send uncompressed text in UTF-8.');
+
   it.each([
-    ['{"body":}', ...malformed('Invalid JSON at column 9: unexpected "}".')],
-    [
-      '{"body":1},{"body":2}',
-      ...malformed('Invalid JSON at column 11: there is extra text after the JSON value.'),
-    ],
-    ['{"body":1,}', ...malformed('Invalid JSON at column 11: trailing commas are not allowed.')],
-    [
-      '\uFEFF{"body":"é',
-      ...malformed(
-        'Invalid JSON at column 11: the input ends unexpectedly. Each line must contain one complete message.',
-      ),
-    ],
-    [
-      '{"body":1}\r{"body":2}',
-      ...malformed('Invalid JSON at column 1: lines must end with \\n, not with \\r alone.'),
-    ],
-    [
-      Buffer.from('{"body":"é"}', 'latin1'),
-      ...malformed(
-        'The line is not valid UTF-8 at column 10 (that byte is "é" in Windows-1252). Save it as UTF-8 or convert it with iconv -f WINDOWS-1252 -t UTF-8.',
-      ),
-    ],
-    [
-      Buffer.from('\uFEFF{}', 'utf16le'),
-      ...malformed('The line is encoded as UTF-16. Save it as UTF-8.'),
-    ],
-    [
-      gzipSync('{"body":1}'),
-      ...malformed('The line is compressed with gzip. Decompress it first with gzip -dc.'),
-    ],
+    ['{"body":}', ...invalidAt('9: unexpected character')],
+    ['{"body":1},{"body":2}', ...invalidAt('11: unexpected character')],
+    ['{"body":1,}', ...invalidAt('11: unexpected character')],
+    ['\uFEFF{"body":"é', ...invalidAt('11: the line ends unexpectedly')],
+    ['{"body":1}\r{"body":2}', ...invalidAt('12: unexpected character')],
+    [Buffer.from('{"body":"é"}', 'latin1'), ...notUtf8],
+    [Buffer.from('\uFEFF{}', 'utf16le'), ...notUtf8],
+    [gzipSync('{"body":1}'), ...notUtf8],
     [
       '{"n":1}',
       400,
@@ -215,7 +197,7 @@ describe('Rejected lines', () => {
       outcome: 'none',
       retryable: false,
       detail:
-        'Publishing stopped after 2500 lines (malformed-json). To continue, resend from line 2501. Line 2501: Invalid JSON at column 9: the input ends unexpectedly. Each line must contain one complete message.',
+        'Publishing stopped after 2500 lines (malformed-json). To continue, resend from line 2501. Line 2501: Invalid JSON at column 9: the line ends unexpectedly. Each line must contain one complete message.',
     });
     expect(statsOf(calls)).toMatchObject({ ready: 2500 });
     lines[2500] = '{"body":2501}';

@@ -41,7 +41,7 @@ export function readValidity(files: CertificateFiles | undefined): Chain[number]
 }
 
 const parseCertificates = (pem: string): X509Certificate[] =>
-  readPemBlocks(Buffer.from(pem), 'CERTIFICATE').map((block) => new X509Certificate(block));
+  readPemBlocks(pem, 'CERTIFICATE').map((block) => new X509Certificate(block));
 
 /** Puts the latest expiry first, because a CA that was renewed with its key can appear twice. */
 const sortByExpiry = (certificates: readonly X509Certificate[]): X509Certificate[] =>

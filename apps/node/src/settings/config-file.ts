@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
-import { findJsonError, jsonMembers, propertySource, readFileText } from '@rrmq/contract/internal';
+import { findJsonError, jsonMembers, propertySource } from '@rrmq/contract/internal';
+import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
 import type { NodeAddress } from '@rrmq/raft';
 import * as z from 'zod';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
@@ -116,9 +117,9 @@ function hostOf(ip: string): string {
 }
 
 function readText(file: string): string {
-  const read = readFileText(readBytes(file));
-  if (read.ok) return read.text;
-  throw invalidConfig(file, `it ${read.problem}; ${read.next}`);
+  const text = decodeText(readBytes(file));
+  if (text !== undefined) return text;
+  throw new NodeFailure(`Config file ${file} ${NOT_TEXT.problem}.`, ExitCode.usage, NOT_TEXT.hint);
 }
 
 function readBytes(file: string): Buffer {
@@ -135,12 +136,9 @@ function readBytes(file: string): Buffer {
 }
 
 function parseJson(text: string, file: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    const { line, column, why } = findJsonError(text);
-    throw invalidConfig(file, `JSON syntax error at line ${line}, column ${column}: ${why}`);
-  }
+  const error = findJsonError(text);
+  if (error === undefined) return JSON.parse(text) as unknown;
+  throw invalidConfig(file, `it is not valid JSON: ${error}`);
 }
 
 function describeIssue({ path, message }: z.core.$ZodIssue): string {

@@ -4,7 +4,8 @@ import { readFileSync, statSync, unwatchFile, watchFile } from 'node:fs';
 import { resolve } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { SECRET_LENGTH_MIN, readPemBlocks, utf16Decoder } from '@rrmq/contract/internal';
+import { SECRET_LENGTH_MIN, readPemBlocks } from '@rrmq/contract/internal';
+import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
 import type { Logger } from 'pino';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
@@ -16,6 +17,8 @@ import type { NamedFile, SecretSource, Settings, TlsPaths } from './settings.ts'
 const FILE_BYTES_MAX = 1024 * 1024;
 
 const GENERATE_HINT = `Generate one with: node -p "crypto.randomBytes(32).toString('hex')"`;
+
+const PEM_HINT = 'Check that this is the right file, or convert the file to PEM with openssl.';
 
 /** Read and write permission bits for users other than the owner and group. */
 const OTHERS = 0o006;
@@ -83,22 +86,20 @@ function absolute<Source extends SecretSource | NamedFile>(source: Source): Sour
 }
 
 function readToken(source: SecretSource, warn: (text: string) => void): string {
-  const token = readSecret(source, warn, (bytes) => utf16Decoder(bytes)?.decode(bytes));
+  const token = readSecret(source, warn, readText);
   if (TOKEN.test(token)) return token;
   const message = `The token in ${describeSource(source)} contains characters that are not allowed in a bearer token.`;
   throw new NodeFailure(message, ExitCode.usage, GENERATE_HINT);
 }
 
-/**
- * Reads a secret, trimming a byte order mark and surrounding whitespace such as a trailing newline. File contents are
- * passed to `decode` first. If `decode` returns `undefined`, the contents are read as UTF-8.
- */
+/** Reads a secret, trimming a byte order mark and surrounding whitespace such as a trailing newline. */
 function readSecret(
   source: SecretSource,
   warn: (text: string) => void,
-  decode: (bytes: Buffer) => string | undefined = () => undefined,
+  readFile = (file: NamedFile): string => readClusterSecret(file, warn),
 ): string {
-  const text = (source.kind === 'text' ? source.text : readSecretFile(source, warn, decode)).trim();
+  if (source.kind === 'file') warnIfWorldAccessible(source.path, source.from, warn);
+  const text = (source.kind === 'text' ? source.text : readFile(source)).trim();
   const [suspicious] = SUSPICIOUS_CHARACTERS.find(([, pattern]) => pattern.test(text)) ?? [];
   if (suspicious !== undefined)
     warn(`${suspicious} in ${describeSource(source)} are treated as part of the secret.`);
@@ -110,15 +111,15 @@ function readSecret(
 const describeSource = (source: SecretSource): string =>
   source.kind === 'text' ? source.from : `${source.path} (${source.from})`;
 
-function readSecretFile(
-  { path, from }: NamedFile,
-  warn: (text: string) => void,
-  decode: (bytes: Buffer) => string | undefined,
-): string {
-  warnIfWorldAccessible(path, from, warn);
+function readText({ path, from }: NamedFile, hint = GENERATE_HINT): string {
+  const text = decodeText(readNamed(path, from));
+  if (text !== undefined) return text;
+  const message = `The file ${path} (${from}) ${NOT_TEXT.problem}.`;
+  throw new NodeFailure(message, ExitCode.usage, hint);
+}
+
+function readClusterSecret({ path, from }: NamedFile, warn: (text: string) => void): string {
   const bytes = readNamed(path, from);
-  const decoded = decode(bytes);
-  if (decoded !== undefined) return decoded;
   // Warn instead of failing, because running nodes may already share this secret. All nodes must keep decoding the
   // secret the same way.
   if (!isUtf8(bytes))
@@ -152,7 +153,7 @@ function readTls({ key, cert, ca }: TlsPaths, warn: (text: string) => void): Tls
 
 /** Reads the PEM blocks with the given label. Throws if there are none or a certificate is invalid. */
 function readPem({ path, from }: NamedFile, label: string): string {
-  const blocks = readPemBlocks(readNamed(path, from), label);
+  const blocks = readPemBlocks(readText({ path, from }, PEM_HINT), label);
   const damaged = label === 'CERTIFICATE' ? blocks.findIndex((each) => !isCertificate(each)) : -1;
   if (blocks.length > 0 && damaged === -1) return blocks.join('\n');
   const what =
@@ -160,11 +161,7 @@ function readPem({ path, from }: NamedFile, label: string): string {
       ? `no PEM-encoded ${label}`
       : `an invalid certificate at position ${damaged + 1}`;
   const message = `The file ${path} (${from}) contains ${what}.`;
-  throw new NodeFailure(
-    message,
-    ExitCode.usage,
-    'Check that this is the right file, or convert the file to PEM with openssl.',
-  );
+  throw new NodeFailure(message, ExitCode.usage, PEM_HINT);
 }
 
 /** Returns whether Node.js can parse the certificate. Node.js would silently ignore an invalid CA certificate. */

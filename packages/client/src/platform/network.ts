@@ -60,7 +60,7 @@ function parseTls({ ca, cert, key }: NetworkOptions): TlsSettings {
   if (cert === undefined || key === undefined)
     throw new RangeError('A client certificate needs both cert and key.');
   const chain = parseCertificates('cert', cert);
-  const [pem = ''] = readPemBlocks(Buffer.from(key), 'PRIVATE KEY');
+  const [pem = ''] = readPemBlocks(Buffer.from(key).toString(), 'PRIVATE KEY');
   if (succeeds(() => new X509Certificate(chain).checkPrivateKey(createPrivateKey(pem))))
     return { ...trusted, cert: chain, key: pem };
   throw new RangeError('key must be the unencrypted private key of cert, in PEM format.');
@@ -68,7 +68,7 @@ function parseTls({ ca, cert, key }: NetworkOptions): TlsSettings {
 
 /** Validates certificates, because Node.js silently ignores invalid ones. */
 function parseCertificates(option: string, pem: string | Uint8Array): string {
-  const found = readPemBlocks(Buffer.from(pem), 'CERTIFICATE');
+  const found = readPemBlocks(Buffer.from(pem).toString(), 'CERTIFICATE');
   if (succeeds(() => found.map((each) => new X509Certificate(each)).length > 0))
     return found.join('\n');
   throw new RangeError(`${option} must contain one or more certificates in PEM format.`);

@@ -1,6 +1,5 @@
 import * as z from 'zod';
 import { anyString } from '../schemas/fields.ts';
-import { findForeignFormat } from '../text/file-text.ts';
 import { crc32 } from './crc32.ts';
 
 /**
@@ -178,7 +177,7 @@ export class BackupDecoder {
       (byte, at) => at >= BACKUP_MAGIC.length || byte === BACKUP_MAGIC[at],
     );
     if (this.#expected === 'start' && !matchesMagic)
-      throw this.#malformed(describeNonBackup(buffered));
+      throw this.#malformed('it is not an RRMQ backup, or it is still compressed');
     throw new BackupMalformed(`it is truncated after ${received} bytes and has no trailer`);
   }
 
@@ -200,7 +199,7 @@ export class BackupDecoder {
 
   #start(buffered: Uint8Array): Step {
     if (BACKUP_MAGIC.some((byte, i) => buffered[i] !== byte))
-      throw this.#malformed(describeNonBackup(buffered));
+      throw this.#malformed('it is not an RRMQ backup, or it is still compressed');
     const view = viewOf(buffered);
     const jsonLength = view.getUint32(BACKUP_MAGIC.length);
     if (jsonLength > BACKUP_HEADER_BYTES_MAX) throw this.#malformed('the header is too long');
@@ -255,13 +254,6 @@ export class BackupDecoder {
   #malformed(what: string): BackupMalformed {
     return new BackupMalformed(`${what} (at byte ${this.#position})`);
   }
-}
-
-function describeNonBackup(firstBytes: Uint8Array): string {
-  const foreign = findForeignFormat(firstBytes);
-  return foreign === undefined
-    ? 'it is not an RRMQ backup'
-    : `it is not an RRMQ backup because it ${foreign.problem}`;
 }
 
 function parseHeader(json: Uint8Array): BackupHeader | undefined {

@@ -150,10 +150,10 @@ export {
   parseBody,
   topicNameSchema,
 } from '../schemas/fields.ts';
-export { findForeignFormat, readFileText, readPemBlocks, utf16Decoder } from '../text/file-text.ts';
+export { readPemBlocks } from '../text/pem.ts';
 export { DEDUP_PREFIX } from '../schemas/headers.ts';
 export { HOLD } from '../http/held-receives.ts';
-export { explainJsonError, findJsonError } from '../text/json-error.ts';
+export { findJsonError } from '../text/json-error.ts';
 export {
   closingQuote,
   compactJson,

@@ -1,5 +1,4 @@
-import { explainJsonError, findForeignFormat, readFileText } from '@rrmq/contract/internal';
-import { asSentence, withPeriod } from '../replies/error-text.ts';
+import { isUtf8 } from 'node:buffer';
 import { type KnownEnd, nameEnd, spaceEnd, valueEnd } from './value-end.ts';
 
 /** End offsets of previously scanned values, keyed by start offset. */
@@ -151,14 +150,11 @@ export const Byte = {
 
 /** Returns an error message that explains where and why an NDJSON line is invalid. */
 export function explainLine(bytes: Buffer): string {
-  const foreign = findForeignFormat(bytes);
-  if (foreign !== undefined) return `The line ${foreign.problem}. ${asSentence(foreign.next)}`;
-  const read = readFileText(bytes);
-  if (!read.ok) return `The line ${read.problem}. ${asSentence(read.next)}`;
+  if (!isUtf8(bytes)) return 'The line is not valid UTF-8. Send uncompressed text in UTF-8.';
   const reader = new JsonReader(bytes);
   reader.skipValue();
   reader.expectEnd();
-  const { column, why } = explainJsonError(read.text, bytes.toString('utf8', 0, reader.at).length);
-  const next = reader.at === bytes.length ? ' Each line must contain one complete message.' : '';
-  return `Invalid JSON at column ${column}: ${withPeriod(why)}${next}`;
+  const column = bytes.toString('utf8', 0, reader.at).length + 1;
+  const why = reader.at === bytes.length ? 'the line ends unexpectedly' : 'unexpected character';
+  return `Invalid JSON at column ${column}: ${why}. Each line must contain one complete message.`;
 }

@@ -13,7 +13,7 @@ import {
   isScalar,
   parseAllDocuments,
 } from 'yaml';
-import { isJson } from '../../message-content.ts';
+import { Failure } from '../../failure.ts';
 import { asSentence } from '../../terminal/text.ts';
 import { FILE_BYTES_MAX, FILE_MIB_MAX } from './resources.ts';
 import { type Problem, InvalidFile, type SourceFile, excerpt } from './source-file.ts';
@@ -59,16 +59,17 @@ const JSON_NUMBER = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e[+-]?\d+)?$/i;
 /** Matches unquoted text that was probably damaged by a word processor, or is meant to be a comment. */
 export const DAMAGED_TEXT = /^[\s\p{Cf}‘’‚“”„«»]|[\s\p{Cf}]$|^\/[/*]|[^\P{Cc}\t\n]/u;
 
-/** @throws {InvalidFile} if the file is not exactly one well-formed document. */
+/** @throws {Failure} if the file is not exactly one well-formed document. */
 export function parseFile(file: SourceFile): ParsedFile {
   const { name, text } = file;
   const fail = (offset: number, why: string) => new InvalidFile(file, [{ offset, text: why }]);
-  const isValidJson = isJson(text);
+  const jsonError = findJsonError(text);
+  const isValidJson = jsonError === undefined;
   // The YAML parser accepts much invalid JSON. For example, it reads a `//` comment as part of the next key.
   const isMeantAsJson = /\.json$/i.test(name) || (/^\s*\{/.test(text) && !/\.ya?ml$/i.test(name));
   if (isMeantAsJson && !isValidJson) {
-    const { line, column, why } = findJsonError(text);
-    throw fail(file.offsetOf(line, column), `The JSON is invalid: ${why}.`);
+    const what = `${name} is not valid JSON, so nothing was changed: ${jsonError}.`;
+    throw new Failure(what, 'Correct the file, and run the command again.');
   }
   const excess = findExcess(text);
   if (excess !== undefined) throw new InvalidFile(file, [excess]);

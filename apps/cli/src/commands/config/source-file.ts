@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
-import { readFileText } from '@rrmq/contract/internal';
+import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
 import { Failure, usageFailure } from '../../failure.ts';
 import { type Io, reasonOf, toBytes } from '../../io.ts';
-import { asSentence, capitalize, onOneLine } from '../../terminal/text.ts';
+import { capitalize, onOneLine } from '../../terminal/text.ts';
 import { formatQuantity } from '../../units.ts';
 import { inputName } from '../publish/input.ts';
 import { FILE_BYTES_MAX, FILE_MIB_MAX } from './resources.ts';
@@ -41,10 +41,6 @@ export class SourceFile {
       else high = middle;
     }
     return { line: low + 1, column: offset - (this.#lineStarts[low] ?? 0) + 1 };
-  }
-
-  offsetOf(line: number, column: number): number {
-    return (this.#lineStarts[line - 1] ?? 0) + column - 1;
   }
 
   /** Formats an offset as `file:line:column`, which editors and terminals turn into a link. */
@@ -108,7 +104,7 @@ export async function readSourceFile(io: Io, path: string): Promise<SourceFile> 
     const hint = 'Split the configuration into several files, and pass each with -f.';
     throw new Failure(`${subject} is larger than ${FILE_MIB_MAX} MiB.`, hint);
   }
-  const read = readFileText(Buffer.concat(parts));
-  if (!read.ok) throw new Failure(`${subject} ${read.problem}.`, asSentence(read.next));
-  return new SourceFile(file ?? '<stdin>', read.text);
+  const text = decodeText(Buffer.concat(parts));
+  if (text === undefined) throw new Failure(`${subject} ${NOT_TEXT.problem}.`, NOT_TEXT.hint);
+  return new SourceFile(file ?? '<stdin>', text);
 }

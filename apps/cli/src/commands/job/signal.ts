@@ -34,7 +34,7 @@ with code 1 if the wait is over or the job has completed.
 With --append, the job receives every signal of the name, in order. Repeating
 the command then sends another signal, unless you pass the same --dedup-id.
 
-JSON that follows a comment or is inside a Markdown code fence is sent as text,
+A value that starts like a JSON object but is invalid is sent as text,
 with a warning.
 
 ${ID_HELP}

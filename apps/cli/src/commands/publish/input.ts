@@ -1,16 +1,11 @@
 import { BODY_BYTES_MAX } from '@rrmq/contract';
-import {
-  findForeignFormat,
-  jsonMembers,
-  readFileText,
-  utf16Decoder,
-} from '@rrmq/contract/internal';
+import { jsonMembers } from '@rrmq/contract/internal';
+import { NOT_TEXT, createTextDecoder, decodeText } from '@rrmq/contract/system';
 import { Failure } from '../../failure.ts';
 import { toBytes } from '../../io.ts';
-import { asSentence, capitalize } from '../../terminal/text.ts';
+import { capitalize } from '../../terminal/text.ts';
 
 const LINE_FEED = 0x0a;
-const CARRIAGE_RETURN = 0x0d;
 
 export const ONE_PER_LINE_HINT =
   "Put each job on a single line, for example with `jq -c .`, or `jq -c '.[]'` for an array.";
@@ -53,46 +48,58 @@ export async function* readLines(
   name: string,
   bytesMax = BODY_BYTES_MAX,
 ): AsyncGenerator<string> {
-  let parts: Buffer[] = [];
+  let decoder: ReturnType<typeof createTextDecoder> | undefined;
+  let line = '';
   let bytes = 0;
   let number = 1;
-  for await (const chunk of toUtf8(input)) {
-    let rest = chunk;
-    for (let end = rest.indexOf(LINE_FEED); end >= 0; end = rest.indexOf(LINE_FEED)) {
-      yield text(withoutReturn([...parts, rest.subarray(0, end)]), name, number++);
-      rest = rest.subarray(end + 1);
-      parts = [];
-      bytes = 0;
+  const decode = (piece?: Buffer): string => {
+    try {
+      return decoder?.decode(piece, { stream: piece !== undefined }) ?? '';
+    } catch {
+      throw notText(`Line ${number} of ${name}`);
     }
-    bytes += rest.length;
-    if (bytes > bytesMax) throw tooLarge(`Line ${number} of ${name}`, bytesMax);
-    if (rest.length > 0) parts.push(rest);
+  };
+  for await (const chunk of input) {
+    // Decoding up to each line feed lets an error name its line.
+    for (const piece of splitAfterLineFeeds(toBytes(chunk))) {
+      decoder ??= createTextDecoder(piece);
+      let text = decode(piece);
+      for (let end = text.indexOf('\n'); end >= 0; end = text.indexOf('\n')) {
+        const whole = withoutMark(line + text.slice(0, end));
+        yield whole.endsWith('\r') ? whole.slice(0, -1) : whole;
+        text = text.slice(end + 1);
+        line = '';
+        bytes = 0;
+        number += 1;
+      }
+      line += text;
+      bytes += Buffer.byteLength(text);
+      if (bytes > bytesMax) throw tooLarge(`Line ${number} of ${name}`, bytesMax);
+    }
   }
-  if (parts.length === 0) return;
-  const last = text(Buffer.concat(parts), name, number);
-  if (number === 1 && /\r[^\r]/.test(last)) throw bareCarriageReturns(name);
-  yield last;
+  line += decode();
+  if (number === 1 && /\r[^\r]/.test(line)) throw bareCarriageReturns(name);
+  if (line !== '') yield withoutMark(line);
 }
 
-/** Converts the input to UTF-8 if it starts with a UTF-16 byte order mark. Other input passes through unchanged. */
-async function* toUtf8(input: AsyncIterable<unknown>): AsyncGenerator<Buffer> {
-  let utf16: ReturnType<typeof utf16Decoder>;
-  let isFirst = true;
-  for await (const chunk of input) {
-    const bytes = toBytes(chunk);
-    if (isFirst) utf16 = utf16Decoder(bytes);
-    isFirst = false;
-    yield utf16 === undefined ? bytes : Buffer.from(utf16.decode(bytes, { stream: true }));
+function* splitAfterLineFeeds(bytes: Buffer): Generator<Buffer> {
+  for (let start = 0; start < bytes.length;) {
+    const end = bytes.indexOf(LINE_FEED, start) + 1 || bytes.length;
+    yield bytes.subarray(start, end);
+    start = end;
   }
-  if (utf16 !== undefined) yield Buffer.from(utf16.decode());
 }
+
+const withoutMark = (line: string): string => (line.startsWith('\uFEFF') ? line.slice(1) : line);
 
 /**
  * Reads all of `input` as text, without a byte order mark.
  * @throws {Failure} if the input exceeds the request size limit or is not valid text.
  */
 export async function readAll(input: AsyncIterable<unknown>, name: string): Promise<string> {
-  return text(await readBytes(input, name), name);
+  const text = decodeText(await readBytes(input, name));
+  if (text === undefined) throw notText(capitalize(name));
+  return text;
 }
 
 /**
@@ -111,19 +118,9 @@ export async function readBytes(input: AsyncIterable<unknown>, name: string): Pr
   return Buffer.concat(parts);
 }
 
-/** Joins the parts of a line and removes the carriage return of a `\r\n` line ending. */
-function withoutReturn(parts: readonly Buffer[]): Buffer {
-  const line = Buffer.concat(parts);
-  return line.at(-1) === CARRIAGE_RETURN ? line.subarray(0, -1) : line;
-}
-
-function text(bytes: Buffer, name: string, line?: number): string {
-  const found = readFileText(bytes);
-  if (found.ok) return found.text;
-  const isOneLine = line !== undefined && findForeignFormat(bytes) === undefined;
-  const subject = isOneLine ? `Line ${line} of ${name}` : capitalize(name);
-  const hint = `${asSentence(found.next)} To publish binary data, pass --content-type.`;
-  throw new Failure(`${subject} ${found.problem}.`, hint);
+function notText(subject: string): Failure {
+  const hint = `${NOT_TEXT.hint} To publish binary data, pass --content-type.`;
+  return new Failure(`${subject} ${NOT_TEXT.problem}.`, hint);
 }
 
 /** Creates the error for classic Mac OS line endings, which would otherwise turn the whole input into one message. */

@@ -6,8 +6,8 @@ import {
   findJsonError,
   jsonMembers,
   propertySource,
-  readFileText,
 } from '@rrmq/contract/internal';
+import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import type { Io } from '../../io.ts';
 import { isJson, jsonOf } from '../../message-content.ts';
@@ -75,9 +75,9 @@ export async function readText(io: Io, file: string | undefined): Promise<string
     const what = 'The command was interrupted before anything was sent.';
     throw new Failure(what, 'Run the command again.', exitCodes.interrupted);
   }
-  const read = readFileText(bytes);
-  if (read.ok) return read.text;
-  throw usageFailure(`${capitalize(name)} ${read.problem}.`, asSentence(read.next));
+  const text = decodeText(bytes);
+  if (text !== undefined) return text;
+  throw usageFailure(`${capitalize(name)} ${NOT_TEXT.problem}.`, NOT_TEXT.hint);
 }
 
 /** Converts each accepted form to the JSON text of `{ "messages": […] }`. */
@@ -92,9 +92,8 @@ function documentOf(text: string, name: string, hint: string): string {
   const filled = lines.filter((line) => line.trim() !== '');
   if (filled.every((line) => isJson(line))) return `{"messages":[${filled.join(',')}]}`;
   const broken = lines.findIndex((line) => line.trim() !== '' && !isJson(line));
-  const { line, column, why } = isJson(filled[0] ?? '')
-    ? { ...findJsonError(lines[broken] ?? ''), line: broken + 1 }
-    : findJsonError(text);
-  const what = `${capitalize(name)} is not valid JSON at line ${line}, column ${column}: ${why}.`;
+  const what = isJson(filled[0] ?? '')
+    ? `Line ${broken + 1} of ${name} is not valid JSON: ${findJsonError(lines[broken] ?? '')}.`
+    : `${capitalize(name)} is not valid JSON: ${findJsonError(text)}.`;
   throw usageFailure(what, hint);
 }

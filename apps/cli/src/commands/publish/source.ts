@@ -136,14 +136,16 @@ async function* parse(
 
 /**
  * Returns a function that converts text to a message. The function prints a warning for the first text that looks like
- * JSON but is invalid.
+ * invalid JSON or contains NUL.
  */
 function textParser(io: Io): (text: string, what: string) => NewMessage {
   let hasWarned = false;
   return (text, what) => {
     const content = contentOf(text);
     if (content.body !== text || hasWarned) return content;
-    const warning = describeMalformedJson(text, what, 'published');
+    const warning = text.includes('\0')
+      ? `${what} contains a NUL character. Text in UTF-16 must start with a byte order mark.`
+      : describeMalformedJson(text, what, 'published');
     if (warning !== undefined) {
       hasWarned = true;
       warn(io, warning);
@@ -166,20 +168,18 @@ function emptyInput(file: string | undefined): Failure {
 
 /** Creates the error for input that must be a single JSON document but is not. */
 function invalidJson(text: string, name: string): Failure {
-  const { line, column, why } = findJsonError(text);
-  const what = `${capitalize(name)} is not valid JSON at line ${line}, column ${column}: ${why}.`;
+  const what = `${capitalize(name)} is not valid JSON: ${findJsonError(text)}.`;
   const hint =
     'Fix the JSON, or add --jsonl if each line is a job. To publish the content as text, pipe it to standard input.';
   return new Failure(what, hint);
 }
 
 function invalidJsonLine(line: string, number: number, name: string): Failure {
-  const { column, why } = findJsonError(line);
-  const isUnfinished = /^\s*[[{]/.test(line) && column > line.length;
+  const isUnfinished = /^\s*[[{]/.test(line) && !/[\]}]\s*$/.test(line);
   const hint = isUnfinished
     ? ONE_PER_LINE_HINT
     : 'Fix the JSON, or use --lines to publish the lines as text.';
-  const what = `Line ${number} of ${name} is not valid JSON at column ${column}: ${why}.`;
+  const what = `Line ${number} of ${name} is not valid JSON: ${findJsonError(line)}.`;
   return new Failure(what, hint);
 }
 

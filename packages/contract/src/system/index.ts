@@ -1,0 +1,3 @@
+// Helpers that need Node.js. Only other RRMQ packages use these names. They can change or disappear in any release.
+
+export { NOT_TEXT, createTextDecoder, decodeText } from './file-text.ts';
