@@ -14,6 +14,7 @@ import {
   type HandleOptions,
   startHandlerConsumer,
   startLoopConsumer,
+  toJobWork,
 } from './consuming.ts';
 import { createReporter } from './jobs/error-reporting.ts';
 import { ManualReceiver } from './manual-receiver.ts';
@@ -84,7 +85,7 @@ function consume<Body>(
       topic,
       parts.api.server,
     );
-    return bindMethods(startHandlerConsumer<Body>(parts, { handler }, options));
+    return bindMethods(startHandlerConsumer<Body>(parts, toJobWork(handler), options));
   }
   const loop = (isObject(first) ? first : {}) as ConsumeOptions<Body>;
   checkOptions('consume() without a handler', loop, OPTIONS.loop);
@@ -110,9 +111,11 @@ function consumeBatch<Body>(
   const { maxSize = BATCH_SIZE, maxWaitMs = 0 } = options;
   const reportInvalid = invalidMessageReporter(topic, options);
   const work = {
-    maxSize: wholeNumber('maxSize', maxSize, MESSAGES_PER_CALL_MAX),
-    maxWaitMs: wholeNumber('maxWaitMs', maxWaitMs, BATCH_WAIT_MS_MAX, 0),
-    run: createBatchRunner<Body>(handler, { topic, server: api.server, schema, reportInvalid }),
+    batch: {
+      maxSize: wholeNumber('maxSize', maxSize, MESSAGES_PER_CALL_MAX),
+      maxWaitMs: wholeNumber('maxWaitMs', maxWaitMs, BATCH_WAIT_MS_MAX, 0),
+    },
+    handler: createBatchRunner<Body>(handler, { topic, server: api.server, schema, reportInvalid }),
   };
   return bindMethods(startHandlerConsumer<Body>({ ...shared, schema }, work, options));
 }

@@ -12,12 +12,8 @@ import { Consumer, type MakePrefetcher } from './receiving/consumer.ts';
 import { Prefetcher } from './receiving/prefetcher.ts';
 import { DeadHook, type DeadJob, type TopicSetup } from './running/dead-hook.ts';
 import { isEmbeddedQueue } from './running/embedded-link.ts';
-import {
-  type Handler,
-  HandlerConsumer,
-  type Work,
-  parseConcurrency,
-} from './running/handler-consumer.ts';
+import { type Handler, HandlerConsumer, parseConcurrency } from './running/handler-consumer.ts';
+import type { Work } from './running/handler-run.ts';
 import type { Isolation } from './running/isolation.ts';
 import type { Middleware } from './running/middleware.ts';
 
@@ -167,6 +163,12 @@ export function startLoopConsumer<Body>(
   );
 }
 
+/** Lets a handler for single jobs take batches of one. */
+export const toJobWork = <Body>(handler: Handler<Body>): Work<Body> => ({
+  batch: undefined,
+  handler: ({ records }) => handler(records[0].job),
+});
+
 export function startHandlerConsumer<Body>(
   parts: ConsumerParts,
   work: Work<Body>,
@@ -190,20 +192,21 @@ export function startHandlerConsumer<Body>(
     throw invalidCall('invalid-parameter', 'strictSteps must be true or false.');
   const isEmbedded = isEmbeddedQueue(urls);
   const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
-  const maxSize = 'run' in work ? work.maxSize : 1;
+  const maxSize = work.batch?.maxSize ?? 1;
   const concurrency = parseConcurrency(options.concurrency ?? 1, maxSize);
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
   const reporter = createReporter(parts.topic, options);
+  const onError =
+    maxSize > 1 && options.onError === undefined
+      ? warnOncePerError(reporter.handlerFailed)
+      : reporter.handlerFailed;
   const runInContext = captureContext();
   const handling = {
     work,
     concurrency,
     jobTimeoutMs,
-    onError:
-      maxSize > 1 && options.onError === undefined
-        ? warnOncePerError(reporter.handlerFailed)
-        : reporter.handlerFailed,
-    // The cast is safe because all of this consumer's deliveries have the type `Delivery<Body>`.
+    // The casts are safe because all of this consumer's deliveries have the type `Delivery<Body>`.
+    onError: onError as (error: unknown, job: Delivery) => void,
     onCompleted: onCompleted as HandleOptions['onCompleted'],
     onFailed: onFailed as HandleOptions['onFailed'],
     createCompanion:
@@ -242,16 +245,12 @@ function startCopyConsumer<Body>(
   handler: Handler<Body>,
   { concurrency, jobTimeoutMs, onError, onReceiveError }: HandleOptions<Body>,
 ): HandlerConsumer<Body> {
-  return startHandlerConsumer(
-    parts,
-    { handler },
-    {
-      concurrency,
-      jobTimeoutMs,
-      onError,
-      onReceiveError,
-    },
-  );
+  return startHandlerConsumer(parts, toJobWork(handler), {
+    concurrency,
+    jobTimeoutMs,
+    onError,
+    onReceiveError,
+  });
 }
 
 function replaceConsumer(id: string, consumer: AsyncDisposable): void {

@@ -2,16 +2,19 @@
  * Decides when prefetched jobs form a batch. The jobs stay in the prefetch buffer until then, so
  * they are extended, checked and released like any other job that has not started.
  */
-import { type Timer, clearTimeout, setTimeout } from '../../platform/timers.ts';
-import type { JobRecord } from '../jobs/job-record.ts';
+import type { Alarm, Clock } from '../clock.ts';
+import type { Batch, JobRecord } from '../jobs/job-record.ts';
 import type { PrefetchBuffer } from './prefetch-buffer.ts';
 
 /** A batch is full at this size, which bounds a worker's memory. It fits 1,000 bodies of 16 KiB. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
-export interface BatchRules {
+export interface BatchLimits {
   readonly maxSize: number;
   readonly maxWaitMs: number;
+}
+
+export interface BatchRules extends BatchLimits {
   /** Returns whether a job must be the only one in its batch. */
   readonly runsAlone: (record: JobRecord) => boolean;
 }
@@ -22,45 +25,46 @@ export type Supply = 'backlog' | 'empty' | 'ending';
 export class BatchCollector<Body> {
   readonly #rules: BatchRules;
   readonly #buffer: PrefetchBuffer<Body>;
+  readonly #clock: Clock;
   readonly #onDue: () => void;
   /** Exists while a partial batch waits for more jobs. */
-  #wait: { readonly first: JobRecord; readonly timer: Timer } | undefined;
+  #wait: { readonly sinceMs: number; readonly alarm: Alarm } | undefined;
   /** Whether the next batch has waited on an empty topic since its leases were confirmed. */
   #hasWaited = false;
   /** Whether most jobs of the last response must run alone. */
   #hasLoneJobs = false;
-  /** How far an embedded queue has advanced its clock since each job arrived. */
-  readonly #advancedMs = new WeakMap<JobRecord, number>();
 
-  constructor(rules: BatchRules, buffer: PrefetchBuffer<Body>, onDue: () => void) {
+  constructor(rules: BatchRules, buffer: PrefetchBuffer<Body>, clock: Clock, onDue: () => void) {
     this.#rules = rules;
     this.#buffer = buffer;
+    this.#clock = clock;
     this.#onDue = onDue;
   }
 
-  /** The time on an embedded queue's clock until a partial batch starts, if there is one. */
-  get dueInMs(): number | undefined {
-    return this.#wait && this.#countClockMsLeft(this.#wait.first);
+  /** Whether a partial batch waits for more jobs. */
+  get isWaiting(): boolean {
+    return this.#wait !== undefined;
   }
 
-  /** Returns the real time for which the next batch may still wait, or `Infinity` if it has no job. */
+  /** Returns the time for which the next batch may still wait, or `Infinity` if it has no job. */
   countMsLeft(nowMs: number): number {
-    return (this.#buffer.oldestMs ?? Infinity) + this.#rules.maxWaitMs - nowMs;
+    const { oldestMs } = this.#buffer;
+    if (oldestMs === undefined) return Infinity;
+    const waitedMs = Math.max(nowMs - oldestMs, this.#clock.countSkippedMs(oldestMs));
+    return this.#rules.maxWaitMs - waitedMs;
   }
 
   /** Returns the next batch. If there is none yet, `onDue` or the buffer reports when to ask again. */
-  take(nowMs: number, supply: Supply): JobRecord<Body>[] | undefined {
+  take(nowMs: number, supply: Supply): Batch<Body> | undefined {
     const buffer = this.#buffer;
-    const { first, count, isFull } = this.#measure(nowMs);
-    if (first !== undefined && !isFull && supply !== 'ending') {
-      const realMsLeft = this.countMsLeft(nowMs);
-      if (realMsLeft > 0 && this.#countClockMsLeft(first) > 0) {
-        this.#hasWaited ||= supply === 'empty';
-        // This batch needs more jobs, whatever came before it.
-        this.#hasLoneJobs = false;
-        this.#startWait(first, realMsLeft);
-        return undefined;
-      }
+    const { count, isFull } = this.#measure(nowMs);
+    const { oldestMs } = buffer;
+    if (oldestMs !== undefined && !isFull && supply !== 'ending' && this.countMsLeft(nowMs) > 0) {
+      this.#hasWaited ||= supply === 'empty';
+      // This batch needs more jobs, whatever came before it.
+      this.#hasLoneJobs = false;
+      this.#startWait(oldestMs);
+      return undefined;
     }
     this.endWait();
     if (count === 0 || buffer.isConfirming) return undefined;
@@ -103,21 +107,8 @@ export class BatchCollector<Body> {
   }
 
   endWait(): void {
-    clearTimeout(this.#wait?.timer);
+    this.#wait?.alarm.cancel();
     this.#wait = undefined;
-  }
-
-  /** Returns a function that counts a jump of an embedded queue's clock for the buffered jobs. */
-  prepareJump(): (ms: number) => void {
-    const records = [...this.#buffer.records];
-    const { clockOffsetMs } = this.#buffer;
-    return (ms) => {
-      // TTLs are checked with this offset. If a response has replaced it, it may include the jump.
-      if (this.#buffer.clockOffsetMs === clockOffsetMs) this.#buffer.clockOffsetMs += ms;
-      for (const record of records)
-        this.#advancedMs.set(record, (this.#advancedMs.get(record) ?? 0) + ms);
-      this.#review();
-    };
   }
 
   #review(): void {
@@ -125,21 +116,17 @@ export class BatchCollector<Body> {
     this.#onDue();
   }
 
-  #countClockMsLeft(record: JobRecord): number {
-    return this.#rules.maxWaitMs - (this.#advancedMs.get(record) ?? 0);
-  }
-
-  #startWait(first: JobRecord, delayMs: number): void {
-    if (this.#wait?.first === first) return;
+  #startWait(sinceMs: number): void {
+    if (this.#wait?.sinceMs === sinceMs) return;
     this.endWait();
-    // The timer keeps the process alive, because the last poll under a limit can end just before it.
-    this.#wait = { first, timer: setTimeout(() => this.#review(), Math.ceil(delayMs)) };
+    // The alarm keeps the process alive, because the last poll under a limit can end just before it.
+    const alarm = this.#clock.setAlarm(sinceMs, this.#rules.maxWaitMs, () => this.#review());
+    this.#wait = { sinceMs, alarm };
   }
 
   /** Describes the batch at the front of the buffer. A batch is full if no later job can join it. */
-  #measure(nowMs: number): { first: JobRecord | undefined; count: number; isFull: boolean } {
+  #measure(nowMs: number): { count: number; isFull: boolean } {
     const { maxSize, runsAlone } = this.#rules;
-    let first: JobRecord | undefined;
     let count = 0;
     let bytes = 0;
     for (const record of this.#buffer.records) {
@@ -147,12 +134,11 @@ export class BatchCollector<Body> {
         this.#buffer.removeEnded(nowMs);
         return this.#measure(nowMs);
       }
-      first ??= record;
-      if (runsAlone(record)) return { first, count: Math.max(count, 1), isFull: true };
+      if (runsAlone(record)) return { count: Math.max(count, 1), isFull: true };
       count++;
       bytes += record.bytes;
-      if (count === maxSize || bytes >= BATCH_BYTES_MAX) return { first, count, isFull: true };
+      if (count === maxSize || bytes >= BATCH_BYTES_MAX) return { count, isFull: true };
     }
-    return { first, count, isFull: false };
+    return { count, isFull: false };
   }
 }

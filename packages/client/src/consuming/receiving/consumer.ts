@@ -1,6 +1,7 @@
 import { keepProcessAlive } from '../../platform/delay.ts';
+import { REAL_CLOCK } from '../clock.ts';
 import type { Delivery } from '../jobs/delivery.ts';
-import type { JobRecord } from '../jobs/job-record.ts';
+import type { Batch } from '../jobs/job-record.ts';
 import { Lifecycle } from '../lifecycle.ts';
 import type { Prefetcher, PrefetcherHooks } from './prefetcher.ts';
 
@@ -33,6 +34,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   constructor(makePrefetcher: MakePrefetcher<Body>) {
     this.#prefetcher = makePrefetcher({
       lifecycle: this.#lifecycle,
+      clock: REAL_CLOCK,
       onChange: () => this.#serve(),
       freeSlots: () => this.#waiters.length,
     });
@@ -67,27 +69,27 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   #next(): Promise<Next<Body>> {
     // While the loop's body runs, the consumer may have no request in flight.
     if (!this.#lifecycle.isStopping) this.#allowExit ??= keepProcessAlive();
-    const record = this.#prefetcher.take();
-    if (record !== undefined) return this.#deliver(record);
+    const records = this.#prefetcher.take();
+    if (records !== undefined) return this.#deliver(records);
     return new Promise((resolve, reject) => {
       this.#waiters.push({ resolve, reject });
       if (!this.#prefetcher.isOpen) this.#serve();
     });
   }
 
-  async #deliver(record: JobRecord<Body>): Promise<Next<Body>> {
-    const announced = this.#prefetcher.begin(record);
-    if (announced !== undefined && !(await announced)) return this.#next();
-    return { done: false, value: record.job };
+  async #deliver(records: Batch<Body>): Promise<Next<Body>> {
+    const announced = this.#prefetcher.begin(records);
+    const [record] = announced === undefined ? records : await announced;
+    return record === undefined ? this.#next() : { done: false, value: record.job };
   }
 
   #serve(): void {
     while (this.#waiters.length > 0) {
-      const record = this.#prefetcher.take();
-      if (record === undefined && this.#prefetcher.isOpen) return;
+      const records = this.#prefetcher.take();
+      if (records === undefined && this.#prefetcher.isOpen) return;
       const waiter = this.#waiters.shift();
       if (waiter === undefined) return;
-      if (record !== undefined) this.#deliver(record).then(waiter.resolve, waiter.reject);
+      if (records !== undefined) this.#deliver(records).then(waiter.resolve, waiter.reject);
       else if (this.#lifecycle.error === undefined)
         waiter.resolve({ done: true, value: undefined });
       else {

@@ -1,7 +1,8 @@
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { Fifo } from '../../common/fifo.ts';
 import { performance } from '../../platform/timers.ts';
-import type { JobRecord } from '../jobs/job-record.ts';
+import type { Clock } from '../clock.ts';
+import { type Batch, type JobRecord, isBatch } from '../jobs/job-record.ts';
 import type { LeaseExtender } from '../leases/lease-extender.ts';
 import { WAITING_MS_MAX } from './prefetch-size.ts';
 
@@ -16,11 +17,12 @@ const FRESH_ROUND_TRIPS = 10;
 
 interface PrefetchBufferOptions {
   readonly extender: LeaseExtender;
+  readonly clock: Clock;
   /** Returns the number of messages that the consumer can start immediately. */
   readonly freeSlots: () => number;
   readonly release: (records: readonly JobRecord[]) => void;
   readonly releaseExpired: (record: JobRecord) => void;
-  /** Called when a confirmation has completed, so that `take` may return a message again. */
+  /** Called when a confirmation has completed, so that messages can be taken again. */
   readonly onConfirmed: () => void;
 }
 
@@ -37,8 +39,8 @@ export class PrefetchBuffer<Body> {
   #isConfirming = false;
   /** Number of messages that have left the front of the buffer since the last confirmation. */
   #shifted = 0;
-  /** The leader's wall clock minus `performance.now()`. TTLs are checked with it, because the local clock may be wrong. */
-  clockOffsetMs = Number.NaN;
+  /** A reading of the leader's wall clock. TTLs are checked with it, because the local one may be wrong. */
+  #leaderTime = { wallMs: Number.NaN, atMs: 0 };
   /** The approximate size of the messages. */
   bytes = 0;
 
@@ -63,6 +65,11 @@ export class PrefetchBuffer<Body> {
     return this.#arrivals.first();
   }
 
+  /** Notes that the leader's wall clock showed `wallMs` at the local time `atMs`. */
+  noteLeaderTime(wallMs: number, atMs: number): void {
+    this.#leaderTime = { wallMs, atMs };
+  }
+
   push(record: JobRecord<Body>, nowMs: number): void {
     this.#waiting.push(record);
     this.#arrivals.push(nowMs);
@@ -70,7 +77,7 @@ export class PrefetchBuffer<Body> {
   }
 
   /** Returns the next message that may start. Returns `undefined` if the buffer is empty or awaits a confirmation. */
-  take(nowMs: number): JobRecord<Body> | undefined {
+  takeOne(nowMs: number): Batch<Body> | undefined {
     while (!this.#isConfirming) {
       const record = this.#waiting.first();
       if (record === undefined) return undefined;
@@ -79,7 +86,7 @@ export class PrefetchBuffer<Body> {
         return undefined;
       }
       this.#shift(record);
-      if (!this.hasEnded(record, nowMs)) return record;
+      if (!this.hasEnded(record, nowMs)) return [record.leaveBuffer()];
       this.#discard(record);
     }
     return undefined;
@@ -89,20 +96,21 @@ export class PrefetchBuffer<Body> {
    * Returns the first `count` messages, none of which may have ended. Returns `undefined` if their
    * leases must be confirmed first.
    */
-  takeMany(count: number, nowMs: number, mustConfirm: boolean): JobRecord<Body>[] | undefined {
+  takeMany(count: number, nowMs: number, mustConfirm: boolean): Batch<Body> | undefined {
     const records = this.#listFirst(count);
     if (mustConfirm || records.some((record) => this.#isStale(record, nowMs))) {
       void this.#confirm();
       return undefined;
     }
     for (const record of records) this.#shift(record);
-    return records;
+    const batch = records.map((record) => record.leaveBuffer());
+    return isBatch(batch) ? batch : undefined;
   }
 
   /** Returns whether a message has lost its lease or has expired. */
   hasEnded({ lease, expiresAt }: JobRecord, nowMs: number): boolean {
     if (lease === undefined) return true;
-    return expiresAt !== undefined && Date.parse(expiresAt) <= nowMs + this.clockOffsetMs;
+    return expiresAt !== undefined && Date.parse(expiresAt) <= this.#readLeaderTime(nowMs);
   }
 
   /** Removes the messages that have ended, wherever they are. */
@@ -122,6 +130,11 @@ export class PrefetchBuffer<Body> {
     const records = this.#waiting.cut(count);
     for (const record of records) this.bytes -= record.bytes;
     this.#options.release(records);
+  }
+
+  #readLeaderTime(nowMs: number): number {
+    const { wallMs, atMs } = this.#leaderTime;
+    return wallMs + (nowMs - atMs) + this.#options.clock.countSkippedMs(atMs);
   }
 
   #isStale({ lease }: JobRecord, nowMs: number): boolean {

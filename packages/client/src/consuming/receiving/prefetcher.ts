@@ -9,7 +9,8 @@ import { randomUUID } from '../../platform/runtime.ts';
 import { type Timer, performance, setTimeout } from '../../platform/timers.ts';
 import { POLL_MS_MAX } from '../../transport/api-caller.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
-import { JobRecord, type Lease, type Origin } from '../jobs/job-record.ts';
+import type { Clock } from '../clock.ts';
+import { type Batch, JobRecord, type Lease, type Origin, isLeased } from '../jobs/job-record.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { SettlerHooks } from '../settling/settler.ts';
@@ -44,15 +45,19 @@ const SURPLUS_CHECK_MS_MIN = 50;
 const UNEXPLAINED_MAX = 2;
 
 /** Connects a prefetcher to the consumer that takes its messages. */
-export interface PrefetcherHooks extends Pick<SettlerHooks, 'onFailed'> {
+export interface PrefetcherHooks
+  extends
+    Pick<SettlerHooks, 'onFailed'>,
+    Pick<ConsumerLeasesOptions, 'createExecution' | 'onAcked'> {
   readonly lifecycle: Lifecycle;
+  readonly clock: Clock;
   /** Called when a message may be available, and when the prefetcher stops. */
   readonly onChange: () => void;
   /** Returns the number of messages that the consumer can start immediately. */
   readonly freeSlots: () => number;
   /** Must succeed before the first message is received. It is retried after a transient error. */
   readonly prepare?: (() => Promise<void>) | undefined;
-  /** Set if the consumer calls `takeBatch`. Each of its handler calls then has `maxSize` slots. */
+  /** Set for a batch handler. Each of its calls has `maxSize` slots. */
   readonly batch?: BatchRules | undefined;
 }
 
@@ -72,12 +77,12 @@ export class Prefetcher<Body> {
   readonly leases: ConsumerLeases;
   readonly #receiver: Receiver;
   readonly #buffer: PrefetchBuffer<Body>;
-  readonly collector: BatchCollector<Body> | undefined;
+  readonly #collector: BatchCollector<Body> | undefined;
   readonly #slotsPerCall: number;
   readonly #lifecycle: Lifecycle;
   /** Resolves when a stopping consumer has no receive request and no buffered message left. */
   readonly closed: Promise<void>;
-  /** Number of messages whose start is being announced. */
+  /** Number of batches whose start is being announced. */
   #announcing = 0;
   /** Number of releases that must take effect before the next receive request. */
   #releasing = 0;
@@ -106,7 +111,7 @@ export class Prefetcher<Body> {
     this.#slotsPerCall = options.batch?.maxSize ?? 1;
     const slots = options.concurrency * this.#slotsPerCall;
     this.leases = new ConsumerLeases(
-      { ...options, concurrency: slots },
+      { ...options, concurrency: slots, isBatched: options.batch !== undefined },
       {
         isTaken: () => this.#takesSettlements(),
         reportSlots: () => this.#reportSlots(),
@@ -120,13 +125,15 @@ export class Prefetcher<Body> {
     });
     this.#buffer = new PrefetchBuffer({
       extender: this.leases.extender,
+      clock: options.clock,
       freeSlots: options.freeSlots,
       release: (records) => this.#release(records),
       releaseExpired: (record) => void this.leases.release(record),
       onConfirmed: options.onChange,
     });
-    this.collector =
-      options.batch && new BatchCollector(options.batch, this.#buffer, options.onChange);
+    this.#collector =
+      options.batch &&
+      new BatchCollector(options.batch, this.#buffer, options.clock, options.onChange);
     this.#window = new ReceiveWindow(options.concurrency === 1 ? 1 : slots);
     this.#prefetch = new PrefetchSize(slots);
   }
@@ -147,6 +154,11 @@ export class Prefetcher<Body> {
     return this.#buffer.size;
   }
 
+  /** Whether a partial batch waits for more jobs. */
+  get isCollecting(): boolean {
+    return this.#collector?.isWaiting === true;
+  }
+
   /** Whether a settlement is queued or in flight. */
   get isSettling(): boolean {
     return (
@@ -156,10 +168,10 @@ export class Prefetcher<Body> {
   }
 
   /**
-   * Returns the next buffered message. Returns `undefined` if there is none, or if `untilMs` has passed and the caller
-   * should yield to the event loop. `onChange` is called when a message may be available.
+   * Returns the jobs for the next handler call. Returns `undefined` if there are none, or if `untilMs`
+   * has passed and the caller should yield to the event loop. `onChange` says when to ask again.
    */
-  take(untilMs = Infinity): JobRecord<Body> | undefined {
+  take(untilMs = Infinity): Batch<Body> | undefined {
     if (!this.isOpen) return undefined;
     this.nowMs = performance.now();
     // The caller has a free slot, even if it is a loop that does not count as waiting yet.
@@ -167,25 +179,13 @@ export class Prefetcher<Body> {
     const running = Math.max(0, this.#prefetch.concurrency - free);
     this.#prefetch.noteRunning(running, this.nowMs);
     if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
-    const record = this.#buffer.take(this.nowMs);
+    const records =
+      this.#collector === undefined
+        ? this.#buffer.takeOne(this.nowMs)
+        : this.#collector.take(this.nowMs, this.#supply);
     this.#scheduleRefill();
-    if (record === undefined) return undefined;
-    this.#prefetch.noteRunning(running + 1, this.nowMs);
-    return record.leaveBuffer();
-  }
-
-  /** Returns the next batch, if one is due. `onChange` is called when a batch may be available. */
-  takeBatch(): JobRecord<Body>[] | undefined {
-    if (!this.isOpen) return undefined;
-    this.nowMs = performance.now();
-    const running = Math.max(0, this.#prefetch.concurrency - this.#options.freeSlots());
-    this.#prefetch.noteRunning(running, this.nowMs);
-    if (this.leases.isBacklogged) return undefined;
-    const records = this.collector?.take(this.nowMs, this.#supply);
-    this.#scheduleRefill();
-    if (records === undefined) return undefined;
-    this.#prefetch.noteRunning(running + this.#slotsPerCall, this.nowMs);
-    return records.map((record) => record.leaveBuffer());
+    if (records !== undefined) this.#prefetch.noteRunning(running + this.#slotsPerCall, this.nowMs);
+    return records;
   }
 
   get #supply(): Supply {
@@ -195,27 +195,37 @@ export class Prefetcher<Body> {
   }
 
   /**
-   * Marks a delivery as started. Normally returns `undefined`, and the handler can run immediately. If a crash must be
-   * counted, or if starting frees the job's `dedupId`, the method first notifies the cluster.
-   * In that case, the method returns a promise that resolves to whether the handler may run.
+   * Marks jobs as started. Normally returns `undefined`, and the handler can run immediately. If the
+   * cluster must be told first, returns a promise for the jobs that may still run.
    */
-  begin(record: JobRecord): Promise<boolean> | undefined {
-    const { deliveries, failures, dedupUntil } = record.job;
-    const isLastAttempt = record.isLastAttempt();
-    // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
-    const supportsPrefetch = isLastAttempt !== undefined;
-    const unexplained = deliveries - 1 - failures;
-    const countsCrash =
-      unexplained >= UNEXPLAINED_MAX || isLastAttempt || record.crashLimit !== undefined;
-    if (supportsPrefetch && (countsCrash || dedupUntil === 'started')) return this.announce(record);
-    this.leases.extender.begin(record);
-    record.start(this.nowMs);
-    return undefined;
+  begin(records: Batch<Body>): Promise<JobRecord<Body>[]> | undefined {
+    let announced: JobRecord<Body>[] | undefined;
+    for (const record of records) {
+      if (needsAnnouncement(record)) (announced ??= []).push(record);
+      else {
+        this.leases.extender.begin(record);
+        record.start(this.nowMs);
+      }
+    }
+    return announced && this.announce(records, announced);
+  }
+
+  /** Tells the cluster that the `announced` jobs of a batch start. Resolves to those that may run. */
+  async announce(
+    records: Batch<Body>,
+    announced: readonly JobRecord<Body>[] = records,
+  ): Promise<JobRecord<Body>[]> {
+    this.#announcing++;
+    await Promise.all(announced.map((record) => this.#announceJob(record)));
+    this.#announcing--;
+    if (this.isOpen) return records.filter(isLeased);
+    for (const record of records) this.leases.release(record);
+    return [];
   }
 
   /** Releases the buffered messages of a consumer that has paused. Resolves when the requests in flight have ended. */
   async flush(): Promise<void> {
-    this.collector?.endWait();
+    this.#collector?.endWait();
     this.#buffer.releaseLast(this.#buffer.size);
     await Promise.all(this.#receives.values());
   }
@@ -234,18 +244,15 @@ export class Prefetcher<Body> {
     this.#options.onEnd();
   }
 
-  /** Tells the cluster that a delivery is starting, and resolves to whether its handler may run. */
-  async announce(record: JobRecord): Promise<boolean> {
-    this.#announcing++;
+  /** Tells the cluster that a job starts. If the job may not run, it loses its lease. */
+  async #announceJob(record: JobRecord): Promise<void> {
     const mayRun = (await this.leases.extender.announce(record)) && this.isOpen;
-    this.#announcing--;
     // A request that has failed may still mark the message as started, in which case an expiry would count as a failure.
     if (mayRun) record.start(performance.now());
     else if (record.lease !== undefined) {
       if (this.#keepsOrder) this.#buffer.releaseLast(this.#buffer.size);
       this.#release([record]);
     }
-    return mayRun;
   }
 
   get #keepsOrder(): boolean {
@@ -271,9 +278,9 @@ export class Prefetcher<Body> {
   async #close(): Promise<void> {
     // A handler may be awaiting a blocked ack, which would keep the consumer from stopping.
     this.leases.blockedAcks.close();
-    if (this.collector !== undefined) {
+    if (this.#collector !== undefined) {
       // On a topic with limits, a partial batch starts now.
-      this.collector.endWait();
+      this.#collector.endWait();
       this.#options.onChange();
     }
     await Promise.all(this.#receives.values());
@@ -288,7 +295,7 @@ export class Prefetcher<Body> {
 
   /** Under a limit, jobs are requested only for free slots. But a job that runs alone takes a whole batch's. */
   get #mayHaveSurplus(): boolean {
-    return !this.#isLimited || this.collector !== undefined;
+    return !this.#isLimited || this.#collector !== undefined;
   }
 
   /** Shrinks the buffer to its useful size if a message has waited too long. */
@@ -310,7 +317,7 @@ export class Prefetcher<Body> {
     const { size, oldestMs = Infinity } = this.#buffer;
     const free = Math.max(0, this.#options.freeSlots());
     const useful = free + (this.#isLimited ? 0 : this.#prefetch.estimateWhileBuffered(nowMs));
-    const surplus = size - (this.collector?.roundDown(useful) ?? useful);
+    const surplus = size - (this.#collector?.roundDown(useful) ?? useful);
     return this.#mayHaveSurplus && nowMs - oldestMs >= WAITING_MS_MAX ? surplus : 0;
   }
 
@@ -368,7 +375,7 @@ export class Prefetcher<Body> {
    */
   #choosePollMs(): number {
     if (!this.#isLimited) return POLL_MS_MAX;
-    const leftMs = this.collector?.countMsLeft(performance.now()) ?? Infinity;
+    const leftMs = this.#collector?.countMsLeft(performance.now()) ?? Infinity;
     return Math.min(Math.ceil(leftMs), LIMITED_WAIT_MS);
   }
 
@@ -409,7 +416,7 @@ export class Prefetcher<Body> {
   #countWanted(ending?: Receive): Pick<Receive, 'max' | 'slots'> {
     let reserved = this.#buffer.size - (ending?.max ?? 0);
     for (const { max } of this.#receives.keys()) reserved += max;
-    const loneCalls = this.collector?.countLoneCalls(this.#options.freeSlots());
+    const loneCalls = this.#collector?.countLoneCalls(this.#options.freeSlots());
     const slots = Math.max(0, (loneCalls ?? this.#options.freeSlots()) - reserved);
     if (loneCalls !== undefined) return { max: slots, slots };
     const isOnDemand = this.#isLimited || this.#options.prefetch === 0;
@@ -419,7 +426,7 @@ export class Prefetcher<Body> {
     const { batchMax } = this.#window;
     const allowed = Math.min(wanted, batchMax);
     const max =
-      this.collector?.countWanted(reserved, Math.min(slots, batchMax), allowed) ?? allowed;
+      this.#collector?.countWanted(reserved, Math.min(slots, batchMax), allowed) ?? allowed;
     return { max, slots: Math.min(slots, max) };
   }
 
@@ -429,7 +436,7 @@ export class Prefetcher<Body> {
     const { prefetch, freeSlots } = this.#options;
     const useful = Math.max(0, freeSlots()) + this.#prefetch.estimate(performance.now());
     // Batches keep room for the request that `#requestAhead` sends.
-    const room = this.collector === undefined ? messages : Math.max(messages, 2 * batchMax);
+    const room = this.#collector === undefined ? messages : Math.max(messages, 2 * batchMax);
     const size = prefetch ?? Math.min(useful, room);
     // Messages with queued settlements are still leased. Those messages use up space unless this request carries
     // their settlements.
@@ -475,7 +482,7 @@ export class Prefetcher<Body> {
       await this.#recover(receive, error);
     }
     this.#receives.delete(receive);
-    if (this.collector !== undefined) this.#requestAhead();
+    if (this.#collector !== undefined) this.#requestAhead();
     this.#resumeSettling();
     this.#scheduleRefill();
   }
@@ -538,7 +545,7 @@ export class Prefetcher<Body> {
     if (this.#isLeaseReported) this.leases.followTopic(received.leaseMs);
     else void this.#refreshSettings();
     this.#keep(received, leaseMs);
-    this.collector?.noteResponse(messages.length);
+    this.#collector?.noteResponse(messages.length);
     const overtakes = receive.releasedId !== undefined && receive.releasedId !== messages[0]?.id;
     if (!this.isOpen) this.#buffer.releaseLast(this.#buffer.size);
     else if (overtakes) this.#buffer.releaseLast(messages.length);
@@ -565,7 +572,7 @@ export class Prefetcher<Body> {
     const [first] = messages;
     if (first === undefined) return;
     const { extender } = this.leases;
-    this.#buffer.clockOffsetMs = Date.parse(first.leaseExpiresAt) - leaseMs - respondedMs;
+    this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, respondedMs);
     const bytesEach = Math.ceil(countBytes(reply) / messages.length);
     const { backoff } = received;
     const origin = { settler: this.leases, maxFailures, maxCrashes, backoff, retains, bytesEach };
@@ -581,6 +588,18 @@ export class Prefetcher<Body> {
       if (leaseMs !== extender.leaseMs) extender.extendNow([record]);
     }
   }
+}
+
+/** Returns whether a crash of the job must be counted, or whether its start frees its `dedupId`. */
+function needsAnnouncement(record: JobRecord): boolean {
+  const { deliveries, failures, dedupUntil } = record.job;
+  const isLastAttempt = record.isLastAttempt();
+  // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
+  if (isLastAttempt === undefined) return false;
+  const unexplained = deliveries - 1 - failures;
+  const countsCrash =
+    unexplained >= UNEXPLAINED_MAX || isLastAttempt || record.crashLimit !== undefined;
+  return countsCrash || dedupUntil === 'started';
 }
 
 const countBytes = ({ body, bodies }: ReplyBody): number => body.length + (bodies?.length ?? 0);

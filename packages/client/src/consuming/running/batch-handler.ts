@@ -6,6 +6,7 @@ import { Reject, UnfinishedWork, classNameOf, isSnooze } from '../../handlers/ha
 import { findReturnedError } from '../../handlers/returned-values.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import { type JobRecord, isLeased } from '../jobs/job-record.ts';
+import type { Work } from './handler-run.ts';
 
 /**
  * Processes one or more jobs, and may be async. It may settle single jobs. The others complete if it
@@ -13,11 +14,7 @@ import { type JobRecord, isLeased } from '../jobs/job-record.ts';
  */
 export type BatchHandler<Body, Result = unknown> = (jobs: Delivery<Body, Result>[]) => unknown;
 
-/** Runs a batch, and rejects if its unsettled jobs have failed. `fail` ends the attempt of one job. */
-export type RunBatch<Body> = (
-  records: readonly JobRecord<Body>[],
-  fail: (error: unknown, record: JobRecord<Body>) => void,
-) => Promise<void>;
+type Run<Body> = Parameters<Work<Body>['handler']>[0];
 
 interface BatchParts<Body> {
   readonly topic: string;
@@ -26,15 +23,17 @@ interface BatchParts<Body> {
   readonly reportInvalid: (error: unknown, job: Delivery<Body>) => unknown;
 }
 
+/** Returns a function that runs a batch, and rejects if its unsettled jobs have failed. */
 export function createBatchRunner<Body>(
   handler: BatchHandler<Body>,
   parts: BatchParts<Body>,
-): RunBatch<Body> {
-  return async (records, fail) => {
+): Work<Body>['handler'] {
+  return async (run) => {
+    const { records } = run;
     const spans = isTracing()
       ? new Map(records.map((record) => [record, startSpan(record, parts)]))
       : undefined;
-    const validating = validateAll(records, parts, fail);
+    const validating = validateAll(run, parts);
     if (validating.length > 0) await Promise.all(validating);
     // An invalid job has lost its lease by now, as has one that was canceled or has timed out.
     const held = records.filter(isLeased);
@@ -68,30 +67,29 @@ function toSharedFailure(thrown: unknown): unknown {
 
 /** Validates each body, and fails the jobs that must not reach the handler. Returns the pending checks. */
 function validateAll<Body>(
-  records: readonly JobRecord<Body>[],
+  run: Run<Body>,
   { schema, reportInvalid }: BatchParts<Body>,
-  fail: Parameters<RunBatch<Body>>[1],
 ): Promise<void>[] {
   if (schema === undefined) return [];
   const apply = (validated: Validated<Body>, record: JobRecord<Body>): void => {
     if (validated.ok) return void Object.assign(record.job, { body: validated.body });
     reportInvalid(validated.error, record.job);
-    return fail(new Reject(validated.error.reason), record);
+    return run.fail(new Reject(validated.error.reason), record);
   };
   const pending: Promise<void>[] = [];
-  for (const record of records) {
+  for (const record of run.records) {
     try {
       const validated = schema.validate(record.job.body, 'body', record.job.name);
       if (validated instanceof Promise)
         pending.push(
           validated.then(
             (awaited) => apply(awaited, record),
-            (error: unknown) => fail(error, record),
+            (error: unknown) => run.fail(error, record),
           ),
         );
       else apply(validated, record);
     } catch (error) {
-      fail(error, record);
+      run.fail(error, record);
     }
   }
   return pending;

@@ -20,25 +20,23 @@ import { UNOBSERVED } from '../leases/blocked-acks.ts';
 import { IDLE_RUNS_MAX } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
+import type { HandlerRun } from './handler-run.ts';
 import { SuspendedRuns, abortReplaced } from './suspended-runs.ts';
 
 /** A consumer forgets its warnings after this many, because step names can have indexes. */
 const WARNINGS_MAX = 1000;
 
-/** Where a job is: in a concurrency slot, leased without a slot, or suspended. */
-export type Place = 'slot' | 'idle' | 'away';
-
 /** The consumer's side of one job. */
-export interface JobControl {
-  place(): Place;
-  isInHandler(): boolean;
-  moveTo(place: Place): void;
-  /** Stops the timer for `jobTimeoutMs`, or starts it again from the beginning. */
-  setTimed(isTimed: boolean): void;
-  /** Postpones the job timeout by `stalledMs`, and applies it if it became due during a request. */
-  reviewTimeout(stalledMs: number): void;
-  end(ending: Ending): void;
-}
+type JobControl = Pick<HandlerRun, 'state' | 'isInHandler' | 'timeout' | 'moveTo' | 'finish'>;
+
+/** Stands in for a run that had ended before its first durable call, and so needs no slot. */
+const DETACHED: JobControl = {
+  state: 'running',
+  isInHandler: true,
+  timeout: undefined,
+  moveTo: () => undefined,
+  finish: () => undefined,
+};
 
 interface ConsumerControl {
   readonly prefetcher: Pick<Prefetcher<unknown>, 'leases' | 'isLimited'>;
@@ -65,7 +63,7 @@ export class DurableRuns {
     this.suspended = new SuspendedRuns(consumer.prefetcher.leases);
   }
 
-  createExecution(record: JobRecord, control: JobControl): Execution {
+  createExecution(record: JobRecord, control = DETACHED): Execution {
     return new RunHost(this, record, control).execution;
   }
 
@@ -150,13 +148,13 @@ class RunHost implements ExecutionHost {
   }
 
   isInHandler(): boolean {
-    return this.#control.isInHandler();
+    return this.#control.isInHandler;
   }
 
   isStopping(): boolean {
     const { lifecycle } = this.#runs.consumer;
     // A paused consumer finishes its running jobs, but starts no step of a job that was suspended.
-    const wasSuspended = this.#control.place() === 'away' || this.#hasReturnedInPause;
+    const wasSuspended = this.#control.state === 'suspended' || this.#hasReturnedInPause;
     return lifecycle.isStopping || (lifecycle.state === 'paused' && wasSuspended);
   }
 
@@ -210,16 +208,16 @@ class RunHost implements ExecutionHost {
   }
 
   takeSlot(): boolean {
-    if (this.#control.place() === 'slot') return true;
+    if (this.#isRunning()) return true;
     this.#runs.addQueued(this);
     this.#runs.assignSlots();
-    return this.#control.place() === 'slot';
+    return this.#isRunning();
   }
 
   enterSlot(): void {
     // The limits on the duration of a run start again, as they would after a suspension.
     this.#leases.extender.restart(this.#record);
-    this.#control.moveTo('slot');
+    this.#control.moveTo('running');
   }
 
   leaveSlot(): void {
@@ -228,15 +226,15 @@ class RunHost implements ExecutionHost {
   }
 
   async pause(ms: number): Promise<void> {
-    this.#control.setTimed(false);
+    this.#control.timeout?.stop();
     await delay(ms);
     this.#leases.extender.restart(this.#record);
-    this.#control.setTimed(true);
+    if (this.#isRunning()) this.#control.timeout?.restart();
   }
 
   onResponse(stalledMs: number): void {
     if (stalledMs > 0) this.#leases.extender.restart(this.#record);
-    this.#control.reviewTimeout(stalledMs);
+    if (this.#isRunning()) this.#control.timeout?.noteResponse(stalledMs);
   }
 
   onSuspended(journal: StepJournal, willReturn: boolean): void {
@@ -245,7 +243,7 @@ class RunHost implements ExecutionHost {
     if (!willReturn) this.#runs.remove(this);
     this.#leases.extender.drop(this.#record);
     this.#record.onRunEnd?.();
-    this.#control.moveTo('away');
+    this.#control.moveTo('suspended');
   }
 
   async resume(request: Parameters<ExecutionHost['resume']>[0]): Promise<boolean> {
@@ -296,7 +294,7 @@ class RunHost implements ExecutionHost {
     this.#record.isSettled = true;
     this.#record.onRunEnd?.(ending);
     this.onClosed();
-    this.#control.end(ending);
+    this.#control.finish(ending);
     if (ending.kind === 'handed-back') abortReplaced(this.#record.controller);
     if (ending.kind !== 'threw' && ending.kind !== 'lost') return;
     const text = 'This run of the job has ended, so its remaining work was aborted.';
@@ -307,5 +305,9 @@ class RunHost implements ExecutionHost {
 
   onClosed(): void {
     this.#runs.remove(this);
+  }
+
+  #isRunning(): boolean {
+    return this.#control.state === 'running';
   }
 }
