@@ -26,6 +26,7 @@ const entries = [
   'src/features/index.ts',
   'src/openapi/index.ts',
   'src/system/index.ts',
+  'src/crc32/index.ts',
 ];
 
 /** Builds a library, leaving its dependencies as imports. */

@@ -40,6 +40,9 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
 /** The feature table, which every package except the Raft library may import. */
 const featuresEntry = '@rrmq/contract/features';
 
+/** The CRC-32 function, which the queue shares with the backup format. */
+const checksumEntry = '@rrmq/contract/crc32';
+
 /** Entry points for the names that only other RRMQ packages use. */
 const internalEntries: readonly string[] = [
   '@rrmq/client/internal',
@@ -54,6 +57,7 @@ const allowedImports = (name: string): readonly string[] => [
   ...(mayImport[name] ?? []),
   ...internalEntries.filter((entry) => mayImport[name]?.includes(posix.dirname(entry))),
   ...(name === '@rrmq/raft' ? [] : [featuresEntry]),
+  ...(name === '@rrmq/queue' ? [checksumEntry] : []),
 ];
 
 /** Packages that depend on the server only to start it as a process. */
@@ -208,9 +212,14 @@ describe('package layers', () => {
         .filter((specifier) => packageNamedBy(specifier) !== '@rrmq/test-support')
         .filter(
           (specifier) =>
-            ![...names, ...testingEntries, ...internalEntries, lateEntry, featuresEntry].includes(
-              specifier,
-            ),
+            ![
+              ...names,
+              ...testingEntries,
+              ...internalEntries,
+              lateEntry,
+              featuresEntry,
+              checksumEntry,
+            ].includes(specifier),
         )
         .map((specifier) => `${file}: ${specifier}`),
     );

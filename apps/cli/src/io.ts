@@ -1,6 +1,9 @@
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout } from 'node:timers/promises';
 import { types } from 'node:util';
+import { codeOf } from '@rrmq/contract/internal';
+
+export { codeOf };
 
 /** The program's streams, environment and signals. Tests provide their own implementation. */
 export interface Io {
@@ -78,10 +81,6 @@ export function reasonOf(error: unknown): string {
   if (!types.isNativeError(error)) return String(error);
   const [, code, text] = /^([A-Z0-9]+): ([^,]+), /.exec(error.message) ?? [];
   return code === undefined ? error.message : `${text} (${code})`;
-}
-
-export function codeOf(error: unknown): string | undefined {
-  return types.isNativeError(error) && 'code' in error ? String(error.code) : undefined;
 }
 
 /** Calls `show` in a loop, waiting `intervalMs` after each call, until the program is asked to stop. */

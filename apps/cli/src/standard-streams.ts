@@ -1,24 +1,15 @@
-import { constants, openSync, writeSync } from 'node:fs';
+import { writeSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { type WriteStream, isatty } from 'node:tty';
-import { isWindows } from './platform.ts';
+import { hasLostTerminal, reopenNonBlocking } from '@rrmq/contract/system';
+
+export { exitsOnHangUp } from '@rrmq/contract/system';
 
 /** Delay before retrying a write to a terminal that is not accepting output. */
 const RETRY_MS = 20;
 
 /** After a stop signal, a write that has been blocked for this long is abandoned. */
 const STALL_MS_MAX = 1000;
-
-const hasTerminal = (): boolean => [0, 1, 2].some((fd) => isatty(fd));
-
-const hadTerminal = hasTerminal();
-
-/**
- * Whether this process should stop on SIGHUP, which is sent when the terminal closes. The process should keep running
- * under `nohup`, but Node.js resets the signal handling that `nohup` sets up. We therefore detect `nohup` ourselves:
- * either no standard stream is a terminal, or the `_` environment variable holds the path of `nohup`.
- */
-export const exitsOnHangUp = hadTerminal && !/(^|\/)nohup$/.test(process.env['_'] ?? '');
 
 /**
  * Wraps standard output or standard error in a stream that never blocks. The built-in stream freezes the whole process
@@ -29,7 +20,7 @@ export function openOutput(
   standard: WriteStream & { readonly fd: number },
   stop: AbortSignal,
 ): Writable {
-  const terminal = openTerminal(standard.fd);
+  const terminal = isatty(standard.fd) ? reopenNonBlocking(standard.fd) : undefined;
   let pending: PendingWrite | undefined;
   const settle = (write: PendingWrite | undefined, error?: Error | null): void => {
     if (write === undefined || write !== pending) return;
@@ -63,29 +54,11 @@ interface PendingWrite {
 /** Exits the process once all pending writes have completed or timed out. */
 export async function flushAndExit(outputs: readonly Writable[]): Promise<never> {
   await Promise.all(outputs.map((output) => new Promise<void>((end) => output.end(() => end()))));
-  if (hadTerminal && !hasTerminal() && !isWindows()) {
-    // The terminal has closed. On a normal exit, Node.js would fail to restore the terminal's settings and dump core,
-    // so terminate with a signal instead.
+  if (hasLostTerminal()) {
     process.removeAllListeners('SIGHUP');
     process.kill(process.pid, 'SIGHUP');
   }
   process.exit();
-}
-
-/**
- * Opens a non-blocking file descriptor for the terminal. Returns `undefined` if `fd` is not a terminal or cannot be
- * reopened.
- */
-function openTerminal(fd: number): number | undefined {
-  if (!isatty(fd) || isWindows()) return undefined;
-  for (const path of [`/proc/self/fd/${fd}`, '/dev/tty']) {
-    try {
-      return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
-    } catch {
-      // The terminal belongs to another user, or this is not Linux.
-    }
-  }
-  return undefined;
 }
 
 function writeTo(fd: number, bytes: Buffer, done: PendingWrite['done']): void {

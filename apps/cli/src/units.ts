@@ -100,14 +100,7 @@ export function parseJitter(text: string): number {
   );
 }
 
-const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-
-/** Formats a size in binary units, such as `1.5 MiB`. */
-export function formatBytes(bytes: number): string {
-  const power = Math.min(units.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const value = bytes / 1024 ** power;
-  return `${power === 0 ? value : value.toFixed(1)} ${units[power]}`;
-}
+export { formatBytes } from '@rrmq/contract/internal';
 
 /**
  * Parses a size such as `100`, `64KiB` or `2GB` into bytes. Units are case-insensitive. `KiB`, `MiB` and so on are

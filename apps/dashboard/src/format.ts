@@ -10,11 +10,7 @@ export const formatRate = (rate: number): string => SHORT.format(rate);
 export const plural = (count: number, noun: string): string =>
   `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 
-export function formatBytes(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
-  const power = Math.min(Math.floor(Math.log2(Math.max(bytes, 1)) / 10), units.length - 1);
-  return `${SHORT.format(bytes / 1024 ** power)} ${units[power]}`;
-}
+export { formatBytes } from '@rrmq/contract/internal';
 
 const DURATIONS = [
   [86_400_000, 'd'],

@@ -73,12 +73,4 @@ export function pad(text: string, width: number, align: 'left' | 'right' = 'left
   return align === 'left' ? text + spaces : spaces + text;
 }
 
-export function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
-}
-
-/** Capitalizes `text` and ends it with a period. A leading identifier such as `leaseMs` keeps its case. */
-export function asSentence(text: string): string {
-  const capitalized = /^[a-z]+(?:[ ,]|: |$)/.test(text) ? capitalize(text) : text;
-  return /[.!?…]$/.test(capitalized) ? capitalized : `${capitalized}.`;
-}
+export { asSentence, capitalize } from '@rrmq/contract/internal';

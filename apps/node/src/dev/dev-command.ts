@@ -1,10 +1,10 @@
+import { exitsOnHangUp, isNohup } from '@rrmq/contract/system';
 import {
   hasParentChannel,
   whenParentIsGone,
   whenParentRequestsShutdown,
 } from '../process/lifetime.ts';
 import { ExitCode, NodeFailure } from '../process/node-failure.ts';
-import { exitsOnHangup, isNohup } from '../process/output.ts';
 import { DevCluster, type DevNode, hasData } from './dev-cluster.ts';
 import {
   type DevFlags,
@@ -218,7 +218,7 @@ class ShutdownRequest {
     }, PARENT_CHECK_MS);
     timer.unref();
     process.on('SIGHUP', () => {
-      if (exitsOnHangup) this.#request('SIGHUP');
+      if (exitsOnHangUp) this.#request('SIGHUP');
       // This process should keep running after the terminal closes. The parent shell or npm may exit along with the
       // terminal, so stop watching the parent.
       else clearInterval(timer);

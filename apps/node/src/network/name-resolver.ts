@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { type LookupAddress, getDefaultResultOrder, lookup as lookUpHere } from 'node:dns';
 import { type LookupFunction, isIP } from 'node:net';
+import { DnsCache, type DnsResult, lookupError } from '@rrmq/contract/system';
 
 /** How long a cached result is fresh. A stale result is still used while a new lookup runs in the background. */
 const FRESH_MS = 2_000;
@@ -44,43 +45,42 @@ interface LookupResult {
   readonly addresses?: LookupAddress[] | undefined;
 }
 
-/** A cached lookup result. The cache stays small because it only holds member names and configured names. */
-interface CacheEntry {
-  readonly addresses: LookupAddress[];
-  readonly atMs: number;
-}
-
-type LookupCallback = (found: LookupAddress[] | Error) => void;
-
 /**
  * Resolves host names in a child process. In-process lookups would compete with file I/O for threads, queue behind
- * lookups that hang, and keep the process from exiting. Results are cached, and a name keeps its last known address
- * until a lookup returns a different address.
+ * lookups that hang, and keep the process from exiting. Results are cached.
  */
 export class NameResolver {
-  readonly #freshMs: number;
-  readonly #cache = new Map<string, CacheEntry>();
-  readonly #pending = new Map<string, LookupCallback[]>();
-  #process: ChildProcess | undefined;
-  #idleTimer: NodeJS.Timeout | undefined;
-
-  constructor({ freshMs = FRESH_MS } = {}) {
-    this.#freshMs = freshMs;
-  }
-
   /** A `lookup` function for `net.connect` and `http.request`. */
-  readonly lookup = toLookup((name, waiting) => this.#find(name, waiting));
-
+  readonly lookup: LookupFunction;
   /**
    * Works like `lookup`, but never uses the cache. It is for rare requests to other services, whose
    * last known address may belong to another host by now.
    */
-  readonly lookupUncached = toLookup((name, waiting) => this.#find(name, waiting, false));
+  readonly lookupUncached: LookupFunction;
+  readonly #cache: DnsCache;
+  readonly #pending = new Map<string, (found: DnsResult) => void>();
+  #process: ChildProcess | undefined;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  constructor({ freshMs = FRESH_MS } = {}) {
+    this.#cache = new DnsCache({
+      freshMs,
+      waitingMax: WAITING_MAX,
+      resolve: (name, done) => {
+        this.#pending.set(name, done);
+        this.#startLookup(name);
+      },
+      defer: queueMicrotask,
+      now: () => performance.now(),
+    });
+    this.lookup = this.#cache.toLookup();
+    this.lookupUncached = this.#cache.toLookup(false);
+  }
 
   /** Resolves `name` to its first address. Rejects with the same errors as `dns.lookup`. */
   async addressOf(name: string): Promise<string> {
     const [first] = await this.addressesOf(name);
-    if (first === undefined) throw failure({ name });
+    if (first === undefined) throw lookupError(name);
     return first;
   }
 
@@ -88,7 +88,7 @@ export class NameResolver {
   async addressesOf(name: string): Promise<string[]> {
     if (isIP(name) !== 0) return [name];
     return new Promise((resolve, reject) => {
-      this.#find(name, (found) => {
+      this.#cache.find(name, (found) => {
         if (found instanceof Error) reject(found);
         else resolve(found.map(({ address }) => address));
       });
@@ -100,20 +100,6 @@ export class NameResolver {
     clearTimeout(this.#idleTimer);
     this.#process?.kill('SIGKILL');
     this.#process = undefined;
-  }
-
-  #find(name: string, waiting: LookupCallback, usesCache = true): void {
-    const cached = usesCache ? this.#cache.get(name) : undefined;
-    if (cached !== undefined) {
-      queueMicrotask(() => waiting(cached.addresses));
-      if (performance.now() - cached.atMs < this.#freshMs) return;
-    }
-    const callbacks = this.#pending.get(name) ?? [];
-    if (cached === undefined && callbacks.length < WAITING_MAX) callbacks.push(waiting);
-    else if (cached === undefined) queueMicrotask(() => waiting(failure({ name })));
-    if (this.#pending.has(name)) return;
-    this.#pending.set(name, callbacks);
-    this.#startLookup(name);
   }
 
   #startLookup(name: string): void {
@@ -161,14 +147,11 @@ export class NameResolver {
     });
   }
 
-  /** Handles a lookup result. A failed lookup keeps the cached addresses, so a DNS outage cannot partition the cluster. */
-  #handleResult(result: LookupResult): void {
-    const { name, addresses } = result;
-    if (addresses !== undefined) this.#cache.set(name, { addresses, atMs: performance.now() });
-    const waiting = this.#pending.get(name) ?? [];
+  #handleResult({ name, addresses, code, errno }: LookupResult): void {
+    const done = this.#pending.get(name);
     this.#pending.delete(name);
     if (this.#pending.size === 0) this.#enterIdle();
-    for (const callback of waiting) callback(addresses ?? failure(result));
+    done?.(addresses ?? lookupError(name, code, errno));
   }
 
   #enterIdle(): void {
@@ -176,27 +159,6 @@ export class NameResolver {
     this.#process?.channel?.unref();
     this.#idleTimer = setTimeout(() => this[Symbol.dispose](), IDLE_MS).unref();
   }
-}
-
-function toLookup(find: (name: string, waiting: LookupCallback) => void): LookupFunction {
-  return (name, { family, all = false }, callback) => {
-    find(name, (found) => {
-      if (found instanceof Error) return callback(found, '');
-      const matching = found.filter((each) => isOfFamily(each, family));
-      const [first] = matching;
-      if (first === undefined) return callback(failure({ name, code: 'ENOTFOUND' }), '');
-      return all ? callback(null, matching) : callback(null, first.address, first.family);
-    });
-  };
-}
-
-const isOfFamily = ({ family }: LookupAddress, wanted: number | string | undefined): boolean =>
-  [undefined, 0, family, `IPv${family}`].includes(wanted);
-
-/** Creates an error in the same format as `dns.lookup`. */
-function failure({ name, code = 'EAI_AGAIN', errno }: LookupResult): NodeJS.ErrnoException {
-  const text = `getaddrinfo ${code} ${name}`;
-  return Object.assign(new Error(text), { errno, code, syscall: 'getaddrinfo', hostname: name });
 }
 
 /** The resolver shared by the whole process. */

@@ -1,6 +1,7 @@
+import { exitsOnHangUp } from '@rrmq/contract/system';
 import type { Logger } from 'pino';
 import { ExitCode } from './node-failure.ts';
-import { exitProcess, exitsOnHangup } from './output.ts';
+import { exitProcess } from './output.ts';
 
 /**
  * Shutdown deadline. Some supervisors send SIGKILL 5 seconds after SIGTERM, and the process should exit on its own
@@ -53,7 +54,7 @@ export class Lifetime {
     this.#options = options;
     for (const signal of ['SIGTERM', 'SIGINT']) process.on(signal, () => this.#onSignal(signal));
     process.on('SIGHUP', () => {
-      if (exitsOnHangup) this.#onSignal('SIGHUP');
+      if (exitsOnHangUp) this.#onSignal('SIGHUP');
       else this.#running?.reload();
     });
     whenParentRequestsShutdown(() => this.#end('requested by the parent process'));

@@ -1,5 +1,6 @@
-import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
+import { fstatSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
+import { hasLostTerminal, reopenNonBlocking } from '@rrmq/contract/system';
 import { type ExitCode, systemErrorCode } from './node-failure.ts';
 import { IS_WINDOWS } from './platform.ts';
 
@@ -26,9 +27,6 @@ const HANGING_MS = 2_000;
  * effect within microseconds.
  */
 const SIGNAL_GRACE_MS = 1_000;
-
-/** Open flags that make writes non-blocking and keep a terminal from becoming the controlling terminal. */
-const NON_BLOCKING_FLAGS = constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY;
 
 /**
  * A non-blocking, bounded writer for standard output or standard error. The built-in Node.js streams block when a
@@ -154,29 +152,12 @@ export class Output {
 export const standardOutput = new Output(1);
 export const standardError = new Output(2);
 
-const hasTerminal = (): boolean => [0, 1, 2].some((fd) => isatty(fd));
-
-const hadTerminal = hasTerminal();
-
-/**
- * Whether the process was started by `nohup`. Node.js restores the default SIGHUP handling at startup, so the only clue
- * is `$_`, which the shell sets to the command being launched.
- */
-export const isNohup = /(^|\/)nohup$/.test(process.env['_'] ?? '');
-
-/**
- * Whether SIGHUP should stop this process. Having a terminal is not enough to decide, because on some systems `nohup`
- * leaves standard input attached to it.
- */
-export const exitsOnHangup = hadTerminal && !isNohup;
-
 /** Flushes standard output and standard error as far as possible, then exits. */
 export function exitProcess(code: ExitCode): never {
   const flushed = [standardOutput, standardError].map((output) => output.end());
   // Node.js joins its threads on exit, so a thread stuck in a write would keep the process alive forever.
   if (flushed.includes(false)) die('SIGKILL');
-  // Node.js aborts with a core dump if it cannot restore the settings of a terminal that has been closed.
-  if (hadTerminal && !hasTerminal() && !IS_WINDOWS) die('SIGHUP');
+  if (hasLostTerminal()) die('SIGHUP');
   process.exit(code);
 }
 
@@ -201,23 +182,12 @@ function writeNow(target: Target, bytes: Buffer): number {
   return bytes.length;
 }
 
-/**
- * Reopens the stream in non-blocking mode if possible. Changing the mode of the original descriptor would affect every
- * process that shares the pipe.
- */
+/** Chooses how to write to a standard stream without blocking. */
 function openTarget(standard: number): Target {
   if (fstatSync(standard).isFile()) return { fd: standard, mayBlock: true };
+  const reopened = reopenNonBlocking(standard);
+  if (reopened !== undefined) return { fd: reopened, mayBlock: false };
   const isTerminal = isatty(standard);
-  const paths = IS_WINDOWS
-    ? []
-    : [`/proc/self/fd/${standard}`, ...(isTerminal ? ['/dev/tty'] : [])];
-  for (const path of paths) {
-    try {
-      return { fd: openSync(path, NON_BLOCKING_FLAGS), mayBlock: false };
-    } catch {
-      // Reopening fails if the stream is a socket or belongs to another user, or if the platform is not Linux.
-    }
-  }
   // Accessing the stream makes Node.js switch pipes and sockets to non-blocking mode.
   const stream = [process.stdout, process.stderr].find(({ fd }) => fd === standard);
   if (IS_WINDOWS && isTerminal)

@@ -145,7 +145,7 @@ withBrowser('Output and conversations in a browser', () => {
     for (const name of ['a', 'b'])
       await job.record({ kind: 'run', name, result: name.repeat(512 * 1024) });
     await using tab = await job.open();
-    await tab.page.getByText('Result (512 KiB)').last().click();
+    await tab.page.getByText('Result (512.0 KiB)').last().click();
     expect(await download(tab, 'Save result')).toBe(`"${'b'.repeat(512 * 1024)}"`);
   });
 

@@ -1,4 +1,7 @@
 import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
+import { codeOf, withPeriod } from '@rrmq/contract/internal';
+
+export { withPeriod as asSentence };
 
 /**
  * Identifies why a call failed. Most codes come from the server (see `problemCodes` and `errorCodes` in
@@ -208,14 +211,9 @@ const LOCAL_URL = /^http:\/\/(?:localhost|127\.0\.0\.1|\[::1\]):/;
 
 function withHint(reason: string, { code, cause, url = '' }: RrmqErrorDetails): string {
   if (code === 'unreachable' && LOCAL_URL.test(url))
-    return `${asSentence(reason)} Check the URLs, or start a local cluster with \`rrmq dev\`.`;
+    return `${withPeriod(reason)} Check the URLs, or start a local cluster with \`rrmq dev\`.`;
   const hint = certificateHints[codeOf(cause) ?? ''] ?? hints[code];
-  return hint === undefined ? reason : `${asSentence(reason)} ${hint}`;
-}
-
-/** Appends a period unless `text` already ends a sentence. Error messages from Node.js have none. */
-export function asSentence(text: string): string {
-  return /[.!?…]$/.test(text) ? text : `${text}.`;
+  return hint === undefined ? reason : `${withPeriod(reason)} ${hint}`;
 }
 
 /** Creates the error for a topic name that failed validation with `problem`. */
@@ -258,9 +256,4 @@ export function plainCause(error: unknown): Error {
   // The internal stack trace is not useful, and the wrapping error has its own stack trace.
   cause.stack = `Error: ${cause.message}`;
   return cause;
-}
-
-function codeOf(error: unknown): string | undefined {
-  const isCoded = error instanceof Error && 'code' in error && typeof error.code === 'string';
-  return isCoded ? (error.code as string) : undefined;
 }

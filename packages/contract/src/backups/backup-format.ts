@@ -1,6 +1,6 @@
 import * as z from 'zod';
+import { crc32 } from '../crc32/index.ts';
 import { anyString } from '../schemas/fields.ts';
-import { crc32 } from './crc32.ts';
 
 /**
  * Version of the backup format. A backup is a byte stream with big-endian integers:

@@ -131,7 +131,7 @@ export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { describeCascade, sumCascades } from '../responses/cascades.ts';
 export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';
-export { crc32 } from '../backups/crc32.ts';
+export { crc32 } from '../crc32/index.ts';
 export { findDedupConflict } from '../messages/dedup-conflict.ts';
 export { defaultBurst, hasDeliveryLimits } from '../topics/delivery-limits.ts';
 export { durationText, readDuration, readRate } from '../text/durations.ts';
@@ -178,7 +178,7 @@ export { parseParameter } from '../http/parameters.ts';
 export { type PastTime, readPastTime, resolveRangeEnd } from '../text/past-times.ts';
 export { problemOf } from '../errors/problems.ts';
 export { formatProducerHeaders, parseProducerHeaders } from '../http/producer-identity.ts';
-export { readSize, sizeText } from '../text/sizes.ts';
+export { formatBytes, readSize, sizeText } from '../text/sizes.ts';
 export {
   type StepAttempt,
   findStepStart,
@@ -198,3 +198,5 @@ export {
 } from '../topics/topic-settings.ts';
 export { problemCodesOf, restoredSchema } from '../calls/v1-endpoints.ts';
 export { decodeWorkerName } from '../http/worker-name.ts';
+export { asSentence, capitalize, withPeriod } from '../text/sentences.ts';
+export { codeOf } from '../errors/system-errors.ts';

@@ -26,3 +26,12 @@ export function sizeText(bytes: number): string {
   const [unit, unitBytes] = UNITS.find(([, each]) => bytes % each === 0) ?? ['B', 1];
   return `${bytes / unitBytes} ${unit}`;
 }
+
+const BINARY_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+
+/** Formats a size for display in binary units, such as `1.5 MiB`. */
+export function formatBytes(bytes: number): string {
+  const power = Math.min(BINARY_UNITS.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  const value = bytes / 1024 ** power;
+  return `${power === 0 ? value : value.toFixed(1)} ${BINARY_UNITS[power]}`;
+}

@@ -31,12 +31,4 @@ export const toAscii = (text: string): string =>
 export const topicPath = (topic: string): string =>
   `/v1/topics/${/^\w[\w.-]{0,39}$/.test(topic) ? topic : '{topic}'}`;
 
-/** Appends a period to an error message from another package, unless the message already ends with a period. */
-export const withPeriod = (text: string): string => (text.endsWith('.') ? text : `${text}.`);
-
-/**
- * Capitalizes an error message from another package and ends it with a period. Do not use it on messages that start
- * with a field name.
- */
-export const asSentence = (text: string): string =>
-  withPeriod(text.charAt(0).toUpperCase() + text.slice(1));
+export { asSentence, withPeriod } from '@rrmq/contract/internal';

@@ -3,12 +3,17 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { logIndex, logTime } from '@rrmq/raft';
-import { type DamagedLog, PRIVATE_DIRECTORY_MODE, requireSameDirectory } from '@rrmq/raft/internal';
+import {
+  type DamagedLog,
+  PRIVATE_DIRECTORY_MODE,
+  requireSameDirectory,
+  codeOf,
+} from '@rrmq/raft/internal';
 import { encodeCommand } from '../commands/command.ts';
 import { QueueMachine } from '../queue-machine.ts';
 import { StoreFileReader } from '../store/node-file-reader.ts';
 import { NodeStoreHost } from '../store/node-store-host.ts';
-import { StoreCorrupt, VersionUnsupported, codeOf, ensure } from '../store/store-map.ts';
+import { StoreCorrupt, VersionUnsupported, ensure } from '../store/store-map.ts';
 import type { Store, StoreHost } from '../store/store.ts';
 import { type StoreReport, walkStore } from '../verify/store-walk.ts';
 import { type LostJob, Placeholders } from './placeholders.ts';

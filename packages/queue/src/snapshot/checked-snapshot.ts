@@ -1,7 +1,8 @@
 import { LogCorrupt, type LogIndex, type MachineSnapshot, logIndex, logTime } from '@rrmq/raft';
+import { codeOf } from '@rrmq/raft/internal';
 import { decodeMeta } from '../state/persistence/meta-record.ts';
 import { META_KEY } from '../store/keys.ts';
-import { StoreCorrupt, type StoreView, codeOf } from '../store/store-map.ts';
+import { StoreCorrupt, type StoreView } from '../store/store-map.ts';
 import type { Store, StoreHost } from '../store/store.ts';
 import { walkStore } from '../verify/store-walk.ts';
 import { encodeSnapshot } from './snapshot-transfer.ts';

@@ -1,10 +1,11 @@
 import { NotInLog } from '@rrmq/raft';
+import { codeOf } from '@rrmq/raft/internal';
 import { SLOT_KEY_BYTES, messageKey, slotKey, readU64 } from './keys.ts';
 import { BLOCK_MESSAGES, blockOf } from './message-block.ts';
 import { Page, isPageKey, pageKeyOf } from './message-page.ts';
 import type { MessageRun } from './message-run.ts';
 import { ensureComplete, openValue, sealed } from './sealing.ts';
-import { type Change, type StoreReader, type WriteLevels, codeOf, entriesIn } from './store-map.ts';
+import { type Change, type StoreReader, type WriteLevels, entriesIn } from './store-map.ts';
 import type { AnyChange, BodyMove } from './store.ts';
 
 /** Maximum bytes moved per transaction. This bounds how long a flush can be delayed by a move. */

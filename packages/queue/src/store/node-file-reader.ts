@@ -1,7 +1,7 @@
 // Reads a store without LMDB, for the tools that must survive any damage and change no file.
 import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { readAroundErrors } from '@rrmq/raft/internal';
+import { readAroundErrors, codeOf } from '@rrmq/raft/internal';
 import { Cache } from '../collections/cache.ts';
 import {
   FORMAT,
@@ -18,7 +18,6 @@ import {
   StoreDamaged,
   type StoreEntry,
   type StoreReader,
-  codeOf,
   keyAfter,
 } from './store-map.ts';
 

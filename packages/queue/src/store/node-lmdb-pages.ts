@@ -1,7 +1,8 @@
 // Parses an LMDB file with ordinary reads. LMDB trusts its pages, so it can crash the process when
 // it meets a damaged one, and its memory map turns an unreadable block into a signal.
 import { fstatSync, readSync } from 'node:fs';
-import { StoreDamaged, codeOf } from './store-map.ts';
+import { codeOf } from '@rrmq/raft/internal';
+import { StoreDamaged } from './store-map.ts';
 
 /*
  * The parts of LMDB's data format 2 that are read here. Pages 0 and 1 each hold a header, and the

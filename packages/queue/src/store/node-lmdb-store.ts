@@ -5,7 +5,7 @@ import * as path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { getSystemErrorName } from 'node:util';
 import { NodeDisk, isDiskFull } from '@rrmq/raft';
-import { PRIVATE_FILE_MODE, requireSameDirectory } from '@rrmq/raft/internal';
+import { PRIVATE_FILE_MODE, requireSameDirectory, codeOf } from '@rrmq/raft/internal';
 import { type RootDatabase, type Transaction, open } from 'lmdb';
 import { StoreFileReader } from './node-file-reader.ts';
 import type { StoreFile } from './store-compactor.ts';
@@ -17,7 +17,6 @@ import {
   type StoreReader,
   type StoreView,
   type WriteLevels,
-  codeOf,
   trackedView,
 } from './store-map.ts';
 

@@ -2,13 +2,13 @@ import * as fs from 'node:fs/promises';
 import * as path from 'node:path';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { type LoggedCommands, NodeDisk } from '@rrmq/raft';
-import { requireSameDirectory } from '@rrmq/raft/internal';
+import { requireSameDirectory, codeOf } from '@rrmq/raft/internal';
 import { checkStoreFile } from './node-file-check.ts';
 import { isUnfinishedStore } from './node-file-reader.ts';
 import { LARGE_READ_BYTES_MIN, LmdbStore, openLmdb } from './node-lmdb-store.ts';
 import { type PagedOptions, PagedStore } from './paged-store.ts';
 import { type FileCopy, StoreCompactor, type StoreFile } from './store-compactor.ts';
-import { StoreCorrupt, codeOf } from './store-map.ts';
+import { StoreCorrupt } from './store-map.ts';
 import type { ReceivingStore, Store, StoreHost } from './store.ts';
 
 /** Matches the file name of a complete store. */

@@ -1,4 +1,4 @@
-import { assert } from '@rrmq/raft/internal';
+import { assert, codeOf } from '@rrmq/raft/internal';
 import {
   type Change,
   type RangeLimit,
@@ -6,7 +6,6 @@ import {
   type StoreMap,
   type StoreView,
   type WriteLevels,
-  codeOf,
   keyAfter,
   trackedView,
   writeLevels,

@@ -110,11 +110,6 @@ export function ensure(holds: boolean, problem: string): asserts holds {
   if (!holds) throw new StoreCorrupt(problem);
 }
 
-/** Returns the `code` of a system or library error. Avoids `instanceof`, because errors can come from different realms. */
-export function codeOf(error: unknown): unknown {
-  return typeof error === 'object' && error !== null && 'code' in error ? error.code : undefined;
-}
-
 /** Default limits for one read. A read of this size blocks the event loop for 2 to 3 ms. */
 const PORTION: RangeLimit = { entries: 1000, bytes: 524_288 };
 

@@ -20,7 +20,7 @@ export {
   membersOf,
   nextStep,
 } from '../founding/next-step.ts';
-export { DirectoryReplaced } from '../log/errors.ts';
+export { DirectoryReplaced, codeOf } from '../log/errors.ts';
 export { guardDataDirectory, requireSameDirectory } from '../log/node-directory-guard.ts';
 export { LOG_FILES, hideFromGit } from '../log/node-git-ignore.ts';
 export {

@@ -1,5 +1,6 @@
+import { codeOf } from '@rrmq/raft/internal';
 import { RowKind, TOPIC_KINDS, slotKey } from '../../store/keys.ts';
-import { type Change, type StoreReader, codeOf } from '../../store/store-map.ts';
+import type { Change, StoreReader } from '../../store/store-map.ts';
 import type { Store, StoreHost } from '../../store/store.ts';
 import type { QueueState } from '../queue-state.ts';
 
