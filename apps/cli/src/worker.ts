@@ -74,6 +74,8 @@ interface Work extends WorkerOptions {
   readonly noun: string;
   /** The longest time that an attempt can take to end after `stop`. */
   readonly stopMs: number;
+  /** Returns whether attempts are expected to fail. Only one then runs at a time. */
+  readonly isProbing?: () => boolean;
   readonly start: (delivery: Delivery, control: WorkerControl) => Attempt;
 }
 
@@ -208,21 +210,22 @@ class Worker {
    * get the rest.
    */
   async run(): Promise<void> {
-    const { topic, concurrency, untilEmpty = false } = this.#work;
-    const capacity = (): number => concurrency - this.#running.size;
+    const { topic, concurrency, untilEmpty = false, isProbing } = this.#work;
+    const freeSlots = (): number => (isProbing?.() ? 1 : concurrency) - this.#running.size;
     const { signal } = this.#end;
     const ticker = setInterval(() => this.#progress.step(0), PROGRESS_MS);
     try {
       for await (const batch of receiveBatches(this.#session, {
         topic,
-        capacity,
+        // Probing can start while the loop waits.
+        capacity: () => Math.max(1, freeSlots()),
         untilEmpty,
         leaseMs: this.#leases.leaseMs,
         pausedMs: () => this.#pausedUntilMs - performance.now(),
         signal,
       })) {
         for (const delivery of batch) this.#start(delivery);
-        while (capacity() === 0) await Promise.race(this.#pending());
+        while (freeSlots() <= 0) await Promise.race(this.#pending());
       }
     } finally {
       await Promise.all(this.#pending());

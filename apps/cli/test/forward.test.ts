@@ -331,6 +331,7 @@ describe('a webhook response', () => {
     [502, undefined, 'a2 b2 c2 d2 e2', 0],
     [502, undefined, 'a1 b1 ok c1 d1 e1', 0],
     [504, undefined, 'a1 b1 c1 d1 e1', 1000],
+    [521, undefined, 'a1 b1 c1 d1 e1', 1000],
   ])(
     'with status %d and Retry-After %j for %s pauses all requests for %d ms',
     (status, text, words, ms) => {
@@ -342,6 +343,51 @@ describe('a webhook response', () => {
       expect(pauses.at(-1)).toBe(ms);
     },
   );
+});
+
+describe('a receiver that is down', () => {
+  it.each([
+    ['ECONNRESET', 1, 1000],
+    ['ETIMEDOUT', 1, 1000],
+    ['CERT_HAS_EXPIRED', 1, 1000],
+    ['ECONNRESET', 2, 0],
+    ['ECONNREFUSED', 2, 1000],
+    ['ENOTFOUND', 2, 1000],
+  ])('with five times %s on attempt %d pauses all requests for %d ms', (code, attempt, ms) => {
+    const detector = new OverloadDetector();
+    const pauses = Array.from({ length: 5 }, () => detector.recordError(code, { attempt }));
+    expect(pauses).toEqual([0, 0, 0, 0, ms]);
+  });
+
+  it('gets one request at a time, and all of them again once it responds', async () => {
+    let isDown = true;
+    const times: number[] = [];
+    const held: ServerResponse[] = [];
+    await using receiver = await WebhookReceiver.start((response, _request, number) => {
+      if (!isDown) return held.push(response);
+      times.push(performance.now());
+      isDown = number < 11;
+      return isDown ? response.destroy() : response.end();
+    });
+    await topic.publishMany(Array.from({ length: 9 }, (_, body) => ({ body, maxFailures: 5 })));
+    const running = forward(receiver.origin, ['-c', '9']);
+    await until('concurrent requests', () => held[7]);
+    for (const response of held) response.end();
+    await running;
+    expect((times[10] ?? 0) - (times[9] ?? 0)).toBeGreaterThan(900);
+    expect(await stats()).toMatchObject({ acked: 9, failed: 10 });
+  });
+
+  it('costs no attempt if it only resets a reused connection', async () => {
+    await using receiver = await WebhookReceiver.start((response, _request, number) =>
+      number === 2 ? response.destroy() : response.end(),
+    );
+    await topic.publishMany([{ body: 1 }, { body: 2 }]);
+    await forward(receiver.origin);
+    const [, reset, repeated] = receiver.requests.map(({ headers }) => headers['webhook-id']);
+    expect(repeated).toBe(reset);
+    expect(await stats()).toMatchObject({ acked: 2, failed: 0 });
+  });
 });
 
 describe('rrmq forward', () => {

@@ -3,9 +3,9 @@ import { Agent } from 'node:https';
 import { escape } from 'node:querystring';
 import type { Delivery } from '@rrmq/client';
 import { checkServerIdentity, createEnvProxyRequest } from '@rrmq/client/internal';
-import type { Agents, PlainResponse, RequestFunction } from 'got';
+import type { Agents, PlainResponse, RequestError, RequestFunction } from 'got';
 import { Failure, usageFailure } from '../../failure.ts';
-import { reasonOf, toBytes } from '../../io.ts';
+import { codeOf, reasonOf, toBytes } from '../../io.ts';
 import { formatDuration } from '../../units.ts';
 import type { Attempt, Outcome, WorkerControl } from '../../worker.ts';
 import type { Target } from './credentials.ts';
@@ -44,6 +44,10 @@ export class Endpoint {
       this.#agents.https = new Agent({ keepAlive: true, timeout: 5000, checkServerIdentity });
   }
 
+  get isDown(): boolean {
+    return this.#overload.isDown;
+  }
+
   start(delivery: Delivery, control: WorkerControl): Attempt {
     const stopped = new AbortController();
     const stop = (): void => stopped.abort();
@@ -60,11 +64,12 @@ export class Endpoint {
     const { url, redact } = this.#target;
     const { jobTimeout, rejectStatus } = this.#options;
     try {
-      const response = await this.#post(id, delivery, stop);
+      const response = await this.#send(id, delivery, stop);
       control.pause(this.#overload.record(response, delivery));
       if (response.status === GONE && !rejectStatus.includes(GONE)) control.end(gone(url));
       return outcomeOf(response, this.#target, rejectStatus);
     } catch (error) {
+      if (!stop.aborted) control.pause(this.#overload.recordError(codeOf(error), delivery));
       const summary =
         error instanceof TimeoutError
           ? `no response within ${formatDuration(jobTimeout)}`
@@ -73,8 +78,27 @@ export class Endpoint {
     }
   }
 
+  /** Repeats a request once if a reused connection was reset, because a server may close an idle connection at any time. */
+  async #send(id: string, delivery: Delivery, signal: AbortSignal): Promise<WebhookResponse> {
+    const { jobTimeout } = this.#options;
+    const deadlineMs = performance.now() + jobTimeout;
+    try {
+      return await this.#post(id, delivery, { signal, timeoutMs: jobTimeout });
+    } catch (error) {
+      const { code, request } = error as RequestError;
+      const isStale = request?.reusedSocket === true && (code === 'ECONNRESET' || code === 'EPIPE');
+      if (!isStale) throw error;
+      const timeoutMs = Math.max(1, deadlineMs - performance.now());
+      return this.#post(id, delivery, { signal, timeoutMs });
+    }
+  }
+
   /** Sends one request. Rejects only if no status arrived, because the status alone decides the outcome. */
-  async #post(id: string, delivery: Delivery, signal: AbortSignal): Promise<WebhookResponse> {
+  async #post(
+    id: string,
+    delivery: Delivery,
+    { signal, timeoutMs }: { readonly signal: AbortSignal; readonly timeoutMs: number },
+  ): Promise<WebhookResponse> {
     const body = toBytes(delivery.body);
     const request = got.stream.post(this.#target.url, {
       body,
@@ -82,7 +106,7 @@ export class Endpoint {
       signal,
       agent: this.#agents,
       request: this.#request,
-      timeout: { request: this.#options.jobTimeout },
+      timeout: { request: timeoutMs },
       retry: { limit: 0 },
       followRedirect: false,
       throwHttpErrors: false,

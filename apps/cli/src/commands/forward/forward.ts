@@ -52,6 +52,7 @@ export function addForwardCommand(program: RrmqCommand): void {
         topic,
         noun: 'request',
         stopMs: 0,
+        isProbing: () => endpoint.isDown,
         start: (delivery, control) => endpoint.start(delivery, control),
       });
     });
@@ -82,7 +83,9 @@ The response determines what happens to the job:
                    or after Retry-After if that is longer.
 Redirects are not followed. All requests pause for Retry-After (1s by default,
 1m at most) after a 429, after a 503 with Retry-After, or when five new jobs
-in a row get 502, 503 or 504.
+in a row get 502 to 504, 520 to 530, or no response, as when the connection is
+refused. After those five, one request is sent at a time until another status
+arrives.
 
 On Ctrl-C or SIGTERM, running requests get --grace to finish. Slower ones are
 aborted, and their jobs are released without counting a failure.
