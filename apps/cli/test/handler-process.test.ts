@@ -1,11 +1,18 @@
 import { spawnSync } from 'node:child_process';
-import { describe, expect, it } from '@jest/globals';
+import { setTimeout as delay } from 'node:timers/promises';
+import { afterAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { until } from '@rrmq/test-support/until';
 import {
   type HandlerOptions,
   HandlerNotStarted,
   HandlerProcess,
 } from '../src/commands/work/handler-process.ts';
+import { PipeSupply, type StandardPipes } from '../src/commands/work/pipes.ts';
+
+const supply = process.platform === 'linux' ? await PipeSupply.open() : undefined;
+let pipes: StandardPipes | undefined;
+
+afterAll(() => supply?.close());
 
 interface Written {
   stdout: string;
@@ -18,7 +25,7 @@ function start(script: string, more: Partial<HandlerOptions> = {}) {
     written[stream] += lines.toString();
   };
   const command = ['sh', '-c', script];
-  const call = { command, env: process.env, input: '', onOutput, ...more };
+  const call = { command, env: process.env, input: '', pipes, onOutput, ...more };
   return { handler: new HandlerProcess(call), written };
 }
 
@@ -28,7 +35,11 @@ function isAlive(pid: string): boolean {
   return /^[^Z\s]/.test(stdout);
 }
 
-describe('a handler', () => {
+describe.each(['pipes', "Node.js's streams"])('a handler with %s', (kind) => {
+  beforeEach(async () => {
+    pipes = kind === 'pipes' ? await supply?.take() : undefined;
+  });
+
   it('receives the message on standard input and has all its output forwarded', async () => {
     const { handler, written } = start('cat; echo; echo "to $WHOM" >&2; exit 3', {
       input: 'hello',
@@ -37,6 +48,7 @@ describe('a handler', () => {
     expect(await handler.ended).toEqual({
       code: 3,
       signal: null,
+      cutOff: [],
       lastLine: 'to you',
       tail: 'to you',
     });
@@ -61,11 +73,30 @@ describe('a handler', () => {
   });
 
   it('finishes on exit even if a background process keeps its output open', async () => {
-    const { handler, written } = start('echo early; sleep 1000 & echo $!');
-    expect(await handler.ended).toMatchObject({ code: 0 });
+    const { handler, written } = start('echo early; sleep 1000 & printf $!');
+    expect(await handler.ended).toMatchObject({ code: 0, cutOff: [] });
     const [early, pid] = written.stdout.trim().split('\n');
     expect(early).toBe('early');
     process.kill(Number(pid), 'SIGKILL');
+  });
+
+  it.each([
+    ['stdout', 'while echo tick; do sleep 0.05; done &'],
+    ['stderr', 'while printf . >&2; do sleep 0.05; done &'],
+  ])('finishes although a background process keeps printing to %s', async (stream, script) => {
+    expect(await start(script).handler.ended).toMatchObject({ code: 0, cutOff: [stream] });
+  });
+
+  it('loses no output to a slow reader, and buffers little of a background flood', async () => {
+    let text = '';
+    const onOutput = async (_: unknown, lines: Buffer): Promise<void> => {
+      if (text === '') await delay(1000);
+      text += lines.toString();
+    };
+    const { handler } = start('seq 20000; yes &', { onOutput });
+    expect(await handler.ended).toMatchObject({ code: 0, cutOff: ['stdout'] });
+    expect(text.slice(0, 200_000)).toContain('\n20000\n');
+    expect(text.length).toBeLessThan(5_000_000);
   });
 
   it('is stopped with SIGTERM', async () => {
@@ -87,6 +118,13 @@ describe('a handler', () => {
     await until('the end of the child', () => !isAlive(written.stdout.trim()));
   });
 
+  it('passes a large body through', async () => {
+    const input = 'line\n'.repeat(1_000_000);
+    const { handler, written } = start('cat', { input });
+    await handler.ended;
+    expect(written.stdout === input).toBe(true);
+  });
+
   it('keeps only the last complete lines of a long standard error', async () => {
     const { tail, lastLine } = await start('seq 10001 30000 >&2').handler.ended;
     expect([tail.slice(0, 12), tail.length, lastLine]).toEqual(['29502\n29503\n', 2993, '30000']);
@@ -96,4 +134,13 @@ describe('a handler', () => {
     const { handler } = start('', { command: ['/does/not/exist'] });
     await expect(handler.ended).rejects.toThrow(HandlerNotStarted);
   });
+});
+
+it('a handler can open its standard streams by name, also after its input has ended', async () => {
+  pipes = await supply?.take();
+  const script =
+    'set -e; sleep 0.1; read -r first; cat /dev/stdin >/dev/stdout; cat /dev/stdin; echo $first >/dev/stderr; echo c >/dev/stderr';
+  const { handler, written } = start(script, { input: 'a\nb\n' });
+  expect(await handler.ended).toMatchObject({ code: 0 });
+  expect(written).toEqual({ stdout: 'b\n', stderr: 'a\nc\n' });
 });

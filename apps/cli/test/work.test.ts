@@ -151,6 +151,54 @@ describe('rrmq work', () => {
     expect(await stats()).toMatchObject({ acked: 1, delivered: 1, failed: 0 });
   });
 
+  it('gives each of many concurrent handlers its own /dev/stdin', async () => {
+    const bodies = Array.from({ length: 30 }, (_, index) => `row-${index}`);
+    await publish(...bodies);
+    const handler = ['sh', '-c', 'cat /dev/stdin >/dev/stdout'];
+    const args = ['work', topic.name, '-c', '20', '--until-empty', '--', ...handler];
+    const { out, err } = await real.run(args, inPipe);
+    expect([out.trim().split('\n').toSorted(), err]).toEqual([bodies.toSorted(), '']);
+  });
+
+  it('stores no result that a background process is still printing', async () => {
+    await real.client.topics.update(topic.name, { retention: { maxMessages: 10 } });
+    await publish('x');
+    const handler = ['sh', '-c', 'while echo tick; do sleep 0.05; done &'];
+    const args = ['work', topic.name, '--result', '--until-empty', '--', ...handler];
+    const { err } = await real.run(args, inPipe);
+    expect(err).toContain('was still printing 2s after the handler exited');
+    expect(err).toContain('is acked without a result');
+  });
+
+  it.each([
+    ['#!/bin/sh\r', '"/bin/sh\\r"', 'CRLF'],
+    ['#!/usr/bin/env sh\r', '"sh\\r"', 'CRLF'],
+    ['#! /no/such/shell -e', '"/no/such/shell"', 'Install'],
+    ['#!/usr/bin/env no-such-shell', '"no-such-shell"', 'Install'],
+    ['#!/usr/bin/env -S no-such-shell -e', '"no-such-shell"', 'Install'],
+  ])('rejects a script that starts with %j before receiving', async (line, name, hint) => {
+    await publish('x');
+    const file = join(folder, topic.name);
+    await writeFile(file, `${line}\ntrue\n`, { mode: 0o755 });
+    const { code, err } = await real.run(['work', topic.name, '--until-empty', '--', file], inPipe);
+    expect([code, err]).toEqual([2, expect.stringContaining(`names the interpreter ${name},`)]);
+    expect(err).toContain(hint);
+    expect(await stats()).toMatchObject({ delivered: 0 });
+  });
+
+  it.each([
+    '#!/bin/sh -e',
+    '#!/usr/bin/env sh ',
+    '#!/usr/bin/env -S A=1 sh -e',
+    '# No interpreter',
+  ])('runs a script that starts with %j', async (line) => {
+    await publish('x');
+    const file = join(folder, topic.name);
+    await writeFile(file, `${line}\ncat\n`, { mode: 0o755 });
+    const ran = await real.run(['work', topic.name, '--until-empty', '--', file], inPipe);
+    expect(ran).toEqual({ code: 0, out: 'x\n', err: '' });
+  });
+
   it('rejects a missing handler before receiving any message', async () => {
     await writeFile(join(folder, 'plain'), '');
     for (const handler of ['./not-there', 'no-such-program', join(folder, 'plain')]) {

@@ -10,9 +10,12 @@ import { jsonTextOf } from '../../job-values.ts';
 import { describeMalformedJson } from '../../malformed-json.ts';
 import { textOf } from '../../message-content.ts';
 import { type Session, WORKER_VARIABLE } from '../../session.ts';
+import { formatDuration } from '../../units.ts';
 import type { Attempt, Outcome, WorkerControl } from '../../worker.ts';
 import { LEASE_TOKEN_VARIABLE } from '../consume/settle.ts';
+import { LINGER_MS_MAX } from './handler-output.ts';
 import { type HandlerExit, HandlerProcess } from './handler-process.ts';
+import { type PipeSupply, closePipe } from './pipes.ts';
 
 /** The exit code that a handler uses to request a later retry (`EX_TEMPFAIL`). */
 const RETRY_LATER = 75;
@@ -26,6 +29,7 @@ export interface HandlerSettings {
   /** The program and its arguments. */
   readonly handler: readonly string[];
   readonly worker: string;
+  readonly pipes: PipeSupply | undefined;
   readonly retryAfter: number;
   readonly jobTimeout?: number;
   /** Whether standard output is the result. */
@@ -48,6 +52,7 @@ export class Handlers {
   readonly #settings: HandlerSettings;
   #hasWarnedOfLostResults = false;
   #hasWarnedOfMalformedJson = false;
+  #hasWarnedOfBackgroundOutput = false;
 
   constructor(session: Session, settings: HandlerSettings) {
     this.#session = session;
@@ -64,7 +69,8 @@ export class Handlers {
       }
       // The message is not at fault, so its failure count must not increase.
       const what = `Cannot run handler "${this.#settings.handler[0]}": ${reasonOf(error)}.`;
-      const hint = 'Check that the program exists and is executable, then run the command again.';
+      const hint =
+        'Check that the program and its interpreter exist and are executable, then run the command again.';
       control.end(new Failure(what, hint));
       return { kind: 'skipped' };
     });
@@ -91,7 +97,6 @@ export class Handlers {
         mode: 0o600,
         signal: run.stopped.signal,
       });
-      run.stopped.signal.throwIfAborted();
       return await this.#runProcess(run, { RRMQ_RESULTS_FILE: file });
     } finally {
       await rm(folder, { recursive: true, force: true }).catch(() => undefined);
@@ -105,8 +110,14 @@ export class Handlers {
     const { body } = delivery;
     const output: Buffer[] = [];
     let outputBytes = 0;
+    const pipes = await this.#settings.pipes?.take();
+    if (run.stopped.signal.aborted) {
+      if (pipes) for (const pipe of [pipes.stdin, pipes.stdout, pipes.stderr]) closePipe(pipe);
+      return { kind: 'skipped' };
+    }
     const handler = new HandlerProcess({
       command,
+      pipes,
       env: {
         ...io.env,
         RRMQ_URL: urls,
@@ -142,9 +153,19 @@ export class Handlers {
     const timer = jobTimeout === undefined ? undefined : setTimeout(onTimeout, jobTimeout);
     const exit = await handler.ended.finally(() => clearTimeout(timer));
     const outcome = outcomeOf(exit, hasTimedOut, retryAfter);
-    return outcome.kind === 'done' && outputBytes > 0
-      ? this.#withResult(run, Buffer.concat(output))
-      : outcome;
+    if (exit.cutOff.length > 0) this.#warnOfBackgroundOutput(run);
+    if (outcome.kind !== 'done' || outputBytes === 0) return outcome;
+    if (exit.cutOff.includes('stdout') && delivery.keepsResult)
+      return { kind: 'dropped', reason: 'A background process was still printing to the result.' };
+    return this.#withResult(run, Buffer.concat(output));
+  }
+
+  #warnOfBackgroundOutput({ delivery, control }: Run): void {
+    if (this.#hasWarnedOfBackgroundOutput) return;
+    this.#hasWarnedOfBackgroundOutput = true;
+    control.log(
+      `A background process of job ${delivery.id} was still printing ${formatDuration(LINGER_MS_MAX)} after the handler exited, so its output was closed. Wait for it in the handler, or redirect its output.`,
+    );
   }
 
   /** Turns a handler's output into a result. */

@@ -1,9 +1,13 @@
-import { type ChildProcessWithoutNullStreams, execFile, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { StringDecoder } from 'node:string_decoder';
+import { closeSync } from 'node:fs';
+import { Socket } from 'node:net';
+import type { Readable, Writable } from 'node:stream';
 import { setTimeout as delay } from 'node:timers/promises';
 import { reasonOf } from '../../io.ts';
 import { isWindows, isolateFromCtrlC } from '../../platform.ts';
+import { HandlerOutput } from './handler-output.ts';
+import { type StandardPipes, closePipe } from './pipes.ts';
 
 /**
  * Time between SIGTERM and SIGKILL. The delay is long enough for a handler to finish a request or remove a temporary
@@ -11,11 +15,8 @@ import { isWindows, isolateFromCtrlC } from '../../platform.ts';
  */
 export const TERM_MS = 5000;
 
-/**
- * How long to wait for more output after a handler exits. A background process started by the handler may keep the
- * pipes open.
- */
-const OUTPUT_IDLE_MS = 500;
+/** How long a handler that is being stopped waits for a slow reader of its output. */
+const STOPPING_FLUSH_MS = 500;
 
 /** Maximum length of the failure reason taken from the last line of a handler's standard error. */
 const LAST_LINE_MAX = 200;
@@ -32,6 +33,8 @@ export interface HandlerOptions {
   readonly env: NodeJS.ProcessEnv;
   /** The message body, which is written to the handler's standard input. */
   readonly input: string | Uint8Array;
+  /** The pipes for the standard streams, which this object closes. Without them, Node.js provides the streams. */
+  readonly pipes?: StandardPipes | undefined;
   /** Receives the handler's output in chunks of complete lines. */
   readonly onOutput: (stream: 'stdout' | 'stderr', lines: Buffer) => Promise<void>;
   /** Receives the same output as text, without waiting for the end of a line. */
@@ -47,6 +50,8 @@ export interface HandlerExit {
   readonly lastLine: string | undefined;
   /** The last lines of standard error, which usually include the stack trace of a crash. */
   readonly tail: string;
+  /** The streams that were closed while a background process was still printing to them. */
+  readonly cutOff: readonly ('stdout' | 'stderr')[];
 }
 
 /** Thrown when the handler cannot be spawned. The message is not at fault, so its failure count must not increase. */
@@ -62,17 +67,17 @@ export class HandlerNotStarted extends Error {
  * and stopping the child terminates its process tree immediately.
  */
 export class HandlerProcess {
-  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #child: ChildProcess;
   /** Resolves when the process exits. Rejects with `HandlerNotStarted` if it cannot be spawned. */
   readonly ended: Promise<HandlerExit>;
   #hasExited = false;
-  /** Whether the handler is being stopped. If so, we do not wait for the rest of its output. */
-  #isStopping = false;
+  /** Aborted when the handler is being stopped. */
+  readonly #stopping = new AbortController();
 
   constructor(call: HandlerOptions) {
-    const [program = '', ...args] = call.command;
-    this.#child = spawn(program, args, { env: call.env, stdio: 'pipe', ...isolateFromCtrlC() });
-    this.ended = this.#run(call);
+    const started = startProcess(call);
+    this.#child = started.child;
+    this.ended = this.#run(started, call);
   }
 
   get hasExited(): boolean {
@@ -81,7 +86,7 @@ export class HandlerProcess {
 
   /** Sends SIGTERM, followed by SIGKILL if the process does not exit in time. */
   async stop(): Promise<void> {
-    this.#isStopping = true;
+    this.#stopping.abort();
     this.#signal('SIGTERM');
     const timer = setTimeout(() => this.kill(), TERM_MS);
     await this.ended.catch(() => undefined);
@@ -90,7 +95,7 @@ export class HandlerProcess {
 
   /** Sends SIGKILL to the handler's process group. */
   kill(): void {
-    this.#isStopping = true;
+    this.#stopping.abort();
     this.#signal('SIGKILL');
   }
 
@@ -111,113 +116,76 @@ export class HandlerProcess {
     }
   }
 
-  async #run({ input, onOutput, onText }: HandlerOptions): Promise<HandlerExit> {
-    const { stdin } = this.#child;
-    const exited = once(this.#child, 'exit').catch((error: unknown) => {
+  async #run(started: Started, { input, onOutput, onText }: HandlerOptions): Promise<HandlerExit> {
+    const { child, stdin, stdout, stderr } = started;
+    const stopped = once(this.#stopping.signal, 'abort');
+    const exited = once(child, 'exit').catch((error: unknown) => {
+      for (const stream of [stdin, stdout, stderr]) stream.destroy();
       throw new HandlerNotStarted(reasonOf(error), { cause: error });
     });
     // A handler does not have to read its input, so a broken pipe is not an error.
     stdin.on('error', () => undefined).end(input);
-    const flow: Flow = { forwarded: 0, pending: 0 };
     let tail: Buffer = Buffer.alloc(0);
     let lastError: string | undefined;
-    const forward = (stream: 'stdout' | 'stderr') => async (lines: Buffer) => {
-      flow.pending += 1;
-      if (stream === 'stderr') {
-        tail = Buffer.concat([tail, lines]).subarray(-TAIL_BYTES_MAX);
-        lastError = lines.toString().match(ERROR_TITLE)?.at(-1) ?? lastError;
-      }
-      await onOutput(stream, lines).finally(() => (flow.pending -= 1));
-      flow.forwarded += 1;
-    };
-    // Forwarding fails if the handler's pipe or our own output closes early. These errors are safe to ignore here.
-    const read = Promise.all(
-      (['stdout', 'stderr'] as const).map((stream) => {
-        const pipe = this.#child[stream];
-        const chunks = onText ? tapText(pipe, (text) => onText(stream, text)) : pipe;
-        return forwardLines(chunks, forward(stream));
-      }),
-    ).catch(() => undefined);
+    const outputs = STREAMS.map((stream) => {
+      const onLines = (lines: Buffer): Promise<void> => {
+        if (stream === 'stderr') {
+          tail = Buffer.concat([tail, lines]).subarray(-TAIL_BYTES_MAX);
+          lastError = lines.toString().match(ERROR_TITLE)?.at(-1) ?? lastError;
+        }
+        return onOutput(stream, lines);
+      };
+      return new HandlerOutput(
+        started[stream],
+        onLines,
+        onText && ((text) => onText(stream, text)),
+      );
+    });
     const [code, signal] = (await exited) as [number | null, NodeJS.Signals | null];
     this.#hasExited = true;
-    await this.#drain(read, flow);
-    return { code, signal, ...lastLinesOf(tail, lastError) };
-  }
-
-  /**
-   * Waits until all of the handler's output has been forwarded. Closes the pipes early if the handler is being stopped.
-   * Also closes pipes that stay idle, because an idle pipe is being held open by another process.
-   */
-  async #drain(read: Promise<unknown>, flow: Flow): Promise<void> {
-    const waiting = new AbortController();
-    const isRead = read.then(() => true);
-    for (let seen = -1; seen !== flow.forwarded || flow.pending > 0;) {
-      seen = flow.forwarded;
-      const pause = delay(OUTPUT_IDLE_MS, false, { signal: waiting.signal }).catch(() => false);
-      if ((await Promise.race([isRead, pause])) || this.#isStopping) break;
-    }
-    waiting.abort();
-    for (const output of [this.#child.stdout, this.#child.stderr]) output.destroy();
-    if (!this.#isStopping) await read;
+    stdin.destroy();
+    const areCutOff = await Promise.all(outputs.map((output) => output.close()));
+    await Promise.race([
+      Promise.all(outputs.map(({ forwarded }) => forwarded)),
+      stopped.then(() => delay(STOPPING_FLUSH_MS, undefined, { ref: false })),
+    ]);
+    const cutOff = STREAMS.filter((_, index) => areCutOff[index]);
+    return { code, signal, cutOff, ...lastLinesOf(tail, lastError) };
   }
 }
 
-/**
- * Counters for a handler's output chunks. The counters show whether a pipe is still producing output or is open but
- * idle.
- */
-interface Flow {
-  forwarded: number;
-  pending: number;
+const STREAMS = ['stdout', 'stderr'] as const;
+
+/** A child process, with our ends of its standard streams. */
+interface Started {
+  readonly child: ChildProcess;
+  readonly stdin: Writable;
+  readonly stdout: Readable;
+  readonly stderr: Readable;
 }
 
-/**
- * Maximum size of a buffered line. Longer lines are forwarded in pieces, so that a handler that never writes a newline
- * cannot exhaust memory.
- */
-const LINE_BYTES_MAX = 64 * 1024;
-
-const LINE_FEED = 0x0a;
-
-/**
- * Forwards a handler's output to `onLines` in complete lines, so that output from concurrent handlers never mixes
- * within a line. A slow `onLines` callback applies backpressure to the handler.
- */
-async function forwardLines(
-  output: AsyncIterable<Buffer>,
-  onLines: (lines: Buffer) => Promise<void>,
-): Promise<void> {
-  let parts: Buffer[] = [];
-  let bytes = 0;
-  for await (const part of output) {
-    const end = part.lastIndexOf(LINE_FEED) + 1;
-    if (end === 0 && bytes + part.length < LINE_BYTES_MAX) {
-      parts.push(part);
-      bytes += part.length;
-      continue;
-    }
-    const whole = end === 0 ? part.length : end;
-    await onLines(Buffer.concat([...parts, part.subarray(0, whole)]));
-    parts = whole === part.length ? [] : [part.subarray(whole)];
-    bytes = part.length - whole;
+function startProcess({ command: [program = '', ...args], env, pipes }: HandlerOptions): Started {
+  const options = { env, ...isolateFromCtrlC() };
+  if (pipes === undefined) {
+    const child = spawn(program, args, options);
+    return { child, stdin: child.stdin, stdout: child.stdout, stderr: child.stderr };
   }
-  // Terminate an unfinished last line, so that the next handler's output starts on a new line.
-  if (bytes > 0) await onLines(Buffer.concat([...parts, Buffer.of(LINE_FEED)]));
-}
-
-/** Yields the chunks unchanged, and passes their text to `onText`. A character can span two chunks. */
-async function* tapText(
-  chunks: AsyncIterable<Buffer>,
-  onText: (text: string) => void,
-): AsyncGenerator<Buffer> {
-  const decoder = new StringDecoder();
-  for await (const chunk of chunks) {
-    const text = decoder.write(chunk);
-    if (text !== '') onText(text);
-    yield chunk;
+  const { stdin, stdout, stderr } = pipes;
+  const stdio = [stdin.read, stdout.write, stderr.write];
+  let child: ChildProcess;
+  try {
+    child = spawn(program, args, { ...options, stdio });
+  } catch (error) {
+    for (const pipe of [stdin, stdout, stderr]) closePipe(pipe);
+    throw error;
   }
-  const rest = decoder.end();
-  if (rest !== '') onText(rest);
+  for (const fd of stdio) closeSync(fd);
+  return {
+    child,
+    stdin: new Socket({ fd: stdin.write, readable: false }),
+    stdout: new Socket({ fd: stdout.read, writable: false }),
+    stderr: new Socket({ fd: stderr.read, writable: false }),
+  };
 }
 
 /** Decodes the end of a handler's standard error. */

@@ -1,15 +1,15 @@
-import { accessSync, constants, statSync } from 'node:fs';
-import { delimiter, extname, join } from 'node:path';
 import type { RrmqCommand } from '../../command.ts';
-import { usageFailure } from '../../failure.ts';
+import { type Io, reasonOf } from '../../io.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
-import { isWindows } from '../../platform.ts';
+import { warn } from '../../terminal/text.ts';
 import { parseDuration, parseLongDuration } from '../../units.ts';
 import { type WorkerOptions, addWorkerOptions, runWorker, workerNameOf } from '../../worker.ts';
 import { type HandlerSettings, Handlers } from './handler-attempt.ts';
 import { TERM_MS } from './handler-process.ts';
+import { PipeSupply } from './pipes.ts';
+import { checkProgram } from './program-check.ts';
 
-type WorkOptions = WorkerOptions & Omit<HandlerSettings, 'topic' | 'handler' | 'worker'>;
+type WorkOptions = WorkerOptions & Omit<HandlerSettings, 'topic' | 'handler' | 'worker' | 'pipes'>;
 
 export function addWorkCommand(program: RrmqCommand): void {
   const command = program
@@ -38,17 +38,18 @@ export function addWorkCommand(program: RrmqCommand): void {
   addWorkerOptions(command, 'handlers')
     .details(help)
     .run(async ({ io, connect }, topic: string, handler: string[], options: WorkOptions) => {
-      checkProgram(handler[0] ?? '', io.env['PATH'] ?? '');
+      checkProgram(io, handler[0] ?? '');
       const worker = workerNameOf(io, options);
       const session = connect({ ...EXACT_BODIES, worker });
-      const handlers = new Handlers(session, { ...options, topic, handler, worker });
+      const pipes = await openPipes(io);
+      const handlers = new Handlers(session, { ...options, topic, handler, worker, pipes });
       await runWorker(session, {
         ...options,
         topic,
         noun: 'handler',
         stopMs: TERM_MS,
         start: (delivery, control) => handlers.start(delivery, control),
-      });
+      }).finally(() => pipes?.close());
     });
 }
 
@@ -77,6 +78,10 @@ output, up to 8 MiB across all attempts. Bytes that are not UTF-8 are replaced.
 Together with --result, only standard error is stored as output. Many programs
 buffer their output in a pipe. To see it live, turn that off, as in python3 -u.
 
+A job ends when its handler exits. Background processes get up to 2s to finish
+printing, and then their output is closed. With --result, standard output that
+is cut off in this way is treated like output that is too large.
+
 The handler's exit code determines what happens to the job:
   0      Success. The job is acknowledged.
   75     Failure. The job is retried after --retry-after.
@@ -100,39 +105,16 @@ Examples:
   $ rrmq work builds --keep-output -- ./build.sh
   $ rrmq work jobs --until-empty -- python3 job.py`;
 
-/** Checks that the handler is executable, so that a typo is reported before any message is received. */
-function checkProgram(program: string, path: string): void {
-  if (isWindows()) return checkWindowsProgram(program, path);
-  const paths = program.includes('/')
-    ? [program]
-    : path.split(delimiter).map((folder) => join(folder, program));
-  if (paths.some(isProgram)) return;
-  const hint = program.includes('/')
-    ? 'Check the path, and make the file executable with `chmod +x`.'
-    : 'Check that the handler is on your PATH. For a program in the current directory, prefix the name with "./".';
-  throw usageFailure(`Handler "${program}" was not found or is not executable.`, hint);
-}
-
-/** Checks a handler the way Windows finds it. Windows also searches the current directory and adds a file extension. */
-function checkWindowsProgram(program: string, path: string): void {
-  const folders = /[\\/:]/.test(program)
-    ? ['']
-    : ['', ...path.replaceAll('"', '').split(delimiter)];
-  const isFoundAs = (extension: string): boolean =>
-    folders.some((folder) => isProgram(join(folder, program + extension)));
-  const isBatchFile = /^\.(?:bat|cmd)$/i.test(extname(program));
-  if (!isBatchFile && ['', '.com', '.exe'].some(isFoundAs)) return;
-  throw usageFailure(
-    `Handler "${program}" was not found or is not executable.`,
-    'Check the path. To run a .bat or .cmd file, put `cmd /c` before its name.',
-  );
-}
-
-function isProgram(file: string): boolean {
+/** Returns `undefined` on other systems, where a handler can open the streams that Node.js provides. */
+async function openPipes(io: Io): Promise<PipeSupply | undefined> {
+  if (process.platform !== 'linux') return undefined;
   try {
-    accessSync(file, constants.X_OK);
-    return statSync(file).isFile();
-  } catch {
-    return false;
+    return await PipeSupply.open();
+  } catch (error) {
+    warn(
+      io,
+      `The handler cannot open /dev/stdin, /dev/stdout or /dev/stderr by name, because that needs /bin/sh and /proc: ${reasonOf(error)}.`,
+    );
+    return undefined;
   }
 }
