@@ -76,6 +76,12 @@ export function recordOf<Message extends { readonly body: unknown }>(
   return { ...fields, body: source, ...(source.line !== source.text && { bodyText: source.text }) };
 }
 
+/** Converts a job of `topic` to a line of an export. A job that a search has found names its own topic. */
+export const exportRecordOf = (
+  job: StoredMessage,
+  topic: string | undefined,
+): MessageRecord<StoredMessage> => recordOf({ exportedFrom: job.topic ?? topic, ...job });
+
 /** Converts a delivery to a record for JSON output, omitting its lease. */
 export function deliveryRecord(delivery: Delivery): MessageRecord<unknown> {
   const { id, sequence, body, contentType, key, priority, attributes } = delivery;

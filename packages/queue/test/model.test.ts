@@ -25,6 +25,7 @@ import { someJobSteps } from './support/some-jobs.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { somePrioritySteps } from './support/some-priorities.ts';
+import { someRecoveries } from './support/some-recoveries.ts';
 import { someCompetingRequests } from './support/some-requests.ts';
 import { someRetriedHistories, someRetriedSteps } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
@@ -174,6 +175,7 @@ describe('the machine', () => {
       'any history with idempotent requests that compete for space',
       someCompetingRequests.map((steps) => [RAISE, ...steps]),
     ],
+    ['any history with recovered jobs', someRecoveries.map((steps) => [RAISE, ...steps])],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

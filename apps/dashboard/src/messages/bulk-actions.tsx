@@ -73,7 +73,7 @@ async function* loadLines({ topic, chosen: { ids, ...filter } }: BulkProps, sign
     yield* chunksOf(await request(`${topicPath(topic)}/export`, { query: filter, signal }));
   for (const id of ids ?? []) {
     try {
-      yield new TextEncoder().encode(exportLineOf(await fetchMessage(topic, id, signal)));
+      yield new TextEncoder().encode(exportLineOf(await fetchMessage(topic, id, signal), topic));
     } catch (error) {
       // Skip messages that a consumer has acked in the meantime.
       if (!hasCode(error, 'unknown-message')) throw error;

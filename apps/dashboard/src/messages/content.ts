@@ -84,9 +84,12 @@ export async function fetchMessage(
 }
 
 /** Formats a message as a line of an export. */
-export function exportLineOf({ bodyText, resultText, progressText, ...fields }: Message): string {
+export function exportLineOf(
+  { bodyText, resultText, progressText, ...fields }: Message,
+  topic: string,
+): string {
   const members = [
-    JSON.stringify(fields).slice(1, -1),
+    JSON.stringify({ exportedFrom: fields.topic ?? topic, ...fields }).slice(1, -1),
     progressText && `"progress":${singleLineJson(progressText)}`,
     resultText && `"result":${singleLineJson(resultText)}`,
     bodyText && exportedBodyFields(bodyText),

@@ -193,7 +193,7 @@ export const bulkEndpoints = {
     title: 'Export messages',
     summary: 'Streams all matching messages as JSON Lines without leasing or changing them.',
     notes:
-      'Each line is a message in the format described under [Get a message](#get-a-message). If a JSON body has line breaks or surrounding whitespace, `body` omits them, and the additional field `bodyText` holds the exact body as a string. Messages published after the export starts are not included. If an error occurs partway through, the node aborts the connection, so a response that ends normally is complete.',
+      'Each line is a message in the format described under [Get a message](#get-a-message), and its additional field `exportedFrom` names the topic. If a JSON body has line breaks or surrounding whitespace, `body` omits them, and the additional field `bodyText` holds the exact body as a string. Messages published after the export starts are not included. If an error occurs partway through, the node aborts the connection, so a response that ends normally is complete.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: ['state', ...FILTER_PARAMETERS, 'timeoutMs'],

@@ -13,10 +13,14 @@ import {
   shortText,
   strictObject,
   timeSchema,
+  oneOf,
+  wholeNumber,
 } from '../schemas/fields.ts';
 import {
   CONTENT_TYPE_LENGTH_MAX,
   COPIES_MAX,
+  FAILURE_REASON_BYTES_MAX,
+  KEY_BYTES_MAX,
   MESSAGES_PER_CALL_MAX,
   TOPIC_NAME_BYTES_MAX,
 } from '../schemas/limits.ts';
@@ -50,8 +54,47 @@ export const requestFields = <Context extends OptionContext>(context: Context) =
 /** Unlike the errors of `topicNameSchema`, the errors of this field start with its position in the request. */
 export const targetTopicField = [shortText(TOPIC_NAME_BYTES_MAX), 'Topic to publish to.'] as const;
 
+const reasonSchema = z.union([z.literal(''), shortText(FAILURE_REASON_BYTES_MAX)]);
+
+/** The `origin` of an exported message. */
+const recoveredOriginSchema = strictObject({
+  topic: [shortText(TOPIC_NAME_BYTES_MAX), 'Topic that the job came from.'],
+  id: [anyString, 'ID that the job had there.'],
+  publishedAt: [timeSchema, 'Time the job was first published.'],
+  deliveries: [wholeNumber(0, Number.MAX_SAFE_INTEGER), 'Number of its earlier deliveries.'],
+  firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
+  reason: [reasonSchema, 'Reason for the last failure.'],
+  copy: [z.literal(true).exactOptional(), 'Present if the job is a copy of a dead letter.'],
+  death: [
+    oneOf(['failures', 'rejected', 'expired', 'overflow']).exactOptional(),
+    'Why the original of a copy became a dead letter.',
+  ],
+  dedupId: [shortText(KEY_BYTES_MAX).exactOptional(), 'Deduplication ID of that original.'],
+});
+
+const recoveredSchema = strictObject({
+  from: [
+    shortText(TOPIC_NAME_BYTES_MAX).exactOptional(),
+    'Topic that the job was exported from. If the job is published to that topic, its subscribers get no copy.',
+  ],
+  origin: [
+    recoveredOriginSchema.exactOptional(),
+    "The `origin` of the exported job, to which a move returns it. The token needs the `publish` scope on that topic. A job that is published to its origin's topic loses its origin, and is not copied to subscribers.",
+  ],
+  sharesDedupId: [
+    anyBoolean.exactOptional(),
+    'Set this if an earlier job of the same export was added with the same `dedupId`. The job is then never a duplicate. It keeps its `dedupId` only if it has `dedupUntil`.',
+  ],
+});
+
 /** A message to publish. It must have exactly one of `body` and `bodyBase64`. */
-export const newMessageSchema = strictObject(requestFields('publish')).superRefine(checkMessage);
+export const newMessageSchema = strictObject({
+  ...requestFields('publish'),
+  recovered: [
+    recoveredSchema.exactOptional(),
+    'Marks a job that comes from an export or a backup. `rrmq publish --messages` sets this field.',
+  ],
+}).superRefine(checkMessage);
 
 /** Validates the rules that involve more than one field of a message. */
 export function checkMessage(

@@ -11,8 +11,12 @@ export const maxFailuresBody = (maxFailures: number): number | null =>
 
 type JobOption = 'maxFailures' | 'maxCrashes' | 'backoff' | 'dedupUntil' | 'onDuplicate';
 
-/** A message that remembers an explicit `onDuplicate: "drop"`, which the queue does not need but which overrides a header. */
-export type ParsedMessage = NewMessage & { readonly dropsDuplicate?: true };
+export interface ParsedMessage extends NewMessage {
+  /** Remembers an explicit `onDuplicate: "drop"`, which the queue does not need but which overrides a header. */
+  readonly dropsDuplicate?: true;
+  /** The field of the request. `withRecovery` converts it. */
+  readonly recovered?: NewMessageBody['recovered'];
+}
 
 /** Moves the options of a job into the `job` field. A message without options has no such field. */
 export function groupJobOptions<Fields extends Pick<NewMessageBody, JobOption>>(

@@ -19,6 +19,7 @@ import { type JobId, messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { DecodedMessage, NewMessage } from '../message/message.ts';
 import { type NewRun, endsOfRun, readRun, writeRun } from '../message/new-run.ts';
+import { RECOVERY, type Recovery, restoreFields } from '../message/recovery.ts';
 import { type QueueResult, type Refused, heldByDeadLetter, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { ProducerStep } from '../state/dedup/producers.ts';
@@ -65,11 +66,17 @@ export const PUBLISH: CommandDefinition<Publish, DecodedPublish> = {
 };
 
 function publishFeature(command: Publish | DecodedPublish): Feature {
-  if (command.predecessor !== undefined) return 'successorJobs';
-  if ('run' in command && command.run !== undefined) return 'base';
-  const messages = command instanceof ReadPublish ? command.incoming : command.messages;
-  return messagesFeature(messages);
+  const isRun = 'run' in command && command.run !== undefined;
+  const messages = isRun
+    ? []
+    : command instanceof ReadPublish
+      ? command.incoming
+      : command.messages;
+  if (messages.some(isRecovered)) return 'recoveredJobs';
+  return command.predecessor === undefined ? messagesFeature(messages) : 'successorJobs';
 }
+
+const isRecovered = (message: object): boolean => 'recovery' in message;
 
 function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sliced<QueueResult> {
   assert(command instanceof ReadPublish, 'a publish command must come from `readPublish`');
@@ -90,8 +97,10 @@ function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sli
   const forwards = topic.subscribers.length > 0 || onCopied === 'remove-all';
   const isPlain = ttlMs === undefined && delayMs === undefined && !forwards;
   const run = isPlain ? command.run : undefined;
+  const given = run === undefined ? command.incoming : [];
+  const messages = given.some(isRecovered) ? given.map(restoreFields) : given;
   const found =
-    run === undefined ? yield* deduplicate(state, topic, command.incoming, command) : NO_MESSAGES;
+    run === undefined ? yield* deduplicate(state, topic, messages, command) : NO_MESSAGES;
   if (found.deadLetter !== undefined) return heldByDeadLetter(found.deadLetter);
   const { added, repeated } = found;
   const hasDuplicates = repeated.length > 0;
@@ -152,30 +161,37 @@ function noteIfEmpty(topic: Topic): void {
 }
 
 /** These numbers are stored on disk, so never reuse one. */
-const PublishFlag = { producer: 1, run: 2, predecessor: 4 } as const;
+const PublishFlag = { producer: 1, run: 2, predecessor: 4, recoveries: 8 } as const;
 
-const ALL_FLAGS = PublishFlag.producer | PublishFlag.run | PublishFlag.predecessor;
+const ALL_FLAGS = 15;
 
 /**
  * Encodes a publish. See `message-encoding.ts` and `new-run.ts` for the format of messages and batches.
  *
  *     | field topic | [flag 1: field producer ID | u64 epoch | u64 sequence]
  *     | [flag 4: u64 topic number | u64 sequence of the predecessor] | u32 count | messages, or flag 2: batch |
+ *
+ * With flag 8, each message is followed by its `Recovery`, which can be empty.
  */
 function encodePublish({ topic, producer, messages, predecessor }: Publish): Buffer {
-  const ends = endsOfRun(messages);
+  const hasRecoveries = messages.some(isRecovered);
+  const ends = hasRecoveries ? undefined : endsOfRun(messages);
   const isRun = ends !== undefined;
   const flags =
     (producer === undefined ? 0 : PublishFlag.producer) |
     (isRun ? PublishFlag.run : 0) |
-    (predecessor === undefined ? 0 : PublishFlag.predecessor);
+    (predecessor === undefined ? 0 : PublishFlag.predecessor) |
+    (hasRecoveries ? PublishFlag.recoveries : 0);
   return encodeAs(PUBLISH.number, flags, (to) => {
     to.field(topic);
     if (producer !== undefined) to.field(producer.id).u64(producer.epoch).u64(producer.sequence);
     if (predecessor !== undefined) to.u64(predecessor.topicNumber).u64(predecessor.sequence);
     to.u32(messages.length);
-    if (isRun) writeRun(to, messages, ends);
-    else for (const message of messages) writeNewMessage(to, message);
+    if (isRun) return writeRun(to, messages, ends);
+    for (const message of messages) {
+      writeNewMessage(to, message);
+      if (hasRecoveries) RECOVERY.write(to, message.recovery ?? {});
+    }
   });
 }
 
@@ -188,15 +204,22 @@ function readPublish(reader: ByteReader, flags: number): DecodedPublish {
       ? undefined
       : { topicNumber: reader.u64(), sequence: reader.u64() };
   const count = reader.u32Within(1, MESSAGES_PER_COMMAND_MAX);
+  const hasRecoveries = (flags & PublishFlag.recoveries) !== 0;
   if ((flags & PublishFlag.run) !== 0) {
+    if (hasRecoveries) reader.fail();
     return new ReadPublish(topic, producer, readRun(reader, count), predecessor);
   }
   const messages: IncomingMessage[] = [];
   while (messages.length < count && !reader.failed) {
-    messages.push(readNewMessage(reader, producer !== undefined));
+    const message = readNewMessage(reader, producer !== undefined);
+    messages.push(hasRecoveries ? withRecovery(message, RECOVERY.read(reader)) : message);
   }
+  if (hasRecoveries && !messages.some(isRecovered)) reader.fail();
   return new ReadPublish(topic, producer, messages, predecessor);
 }
+
+const withRecovery = (message: IncomingMessage, recovery: Recovery): IncomingMessage =>
+  Object.keys(recovery).length === 0 ? message : { ...message, recovery };
 
 function readStep(reader: ByteReader): ProducerStep {
   const id = reader.textWithin(1, PRODUCER_ID_BYTES_MAX);

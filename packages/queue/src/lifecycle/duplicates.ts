@@ -150,7 +150,7 @@ function classify(
 ): Verdict {
   const { origin, earlier, skipsStranded } = context;
   const { dedupId, job } = message;
-  if (dedupId === undefined) return NEW;
+  if (dedupId === undefined || message.recovery?.sharesDedupId) return NEW;
   // A replacement would not reach the copies of the job, so subscribers get a new job instead.
   if (job?.onDuplicate === 'replace' && topic.subscribers.length > 0) return NEW;
   const index = earlier.get(dedupId);

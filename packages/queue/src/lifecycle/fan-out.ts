@@ -11,6 +11,7 @@ import type { IncomingMessage } from '../message/incoming-message.ts';
 import { typedCostOf, withoutUniqueness } from '../message/job-fields.ts';
 import type { NewRun } from '../message/new-run.ts';
 import { PatternMatcher } from '../message/pattern-matcher.ts';
+import { isForwarded, withoutRecovery } from '../message/recovery.ts';
 import type { Refused, CapacityRefusal } from '../results/result.ts';
 import { MessageFilter, type Subscriber } from '../settings/subscribers.ts';
 import { type QueueState, wallTime } from '../state/queue-state.ts';
@@ -133,13 +134,14 @@ function startPublication(
   const copy: Publication['copy'] = (original, link) => {
     if (!link?.subscriber.recordSource) return copyOf(original);
     positions ??= new Map(shares[0]?.messages.map((message, position) => [message, position]));
-    const job = withCopySource(withoutUniqueness(original.job), {
+    const copied = copyOf(original);
+    const job = withCopySource(copied.job, {
       source: link.source.name,
       topicNumber: source.number,
       sequence: first + (positions.get(original) ?? 0),
       publishedAt: wallTime(state),
     });
-    return { ...copyOf(original), job };
+    return { ...copied, job };
   };
   return { source, run, undeliverable: [], copy };
 }
@@ -212,7 +214,9 @@ export function routesOf(
   const first: Share = { topic: source, messages: all, isRequired: true, forwarded: [] };
   const shares = new Map([[source, first]]);
   const copies: Routes['copies'][number][] = [];
-  const arrivals = [{ share: first, messages: all }];
+  const arrivals = [
+    { share: first, messages: all.every(isForwarded) ? all : all.filter(isForwarded) },
+  ];
   const matcher = new MessageFilter(all);
   const patterns = new PatternMatcher(state);
   const orphans: Routes['orphans'][number][] = [];
@@ -301,7 +305,7 @@ function* addShare(state: QueueState, share: Share, publication: Publication): S
   topic.rates.note(state.at, topic.counters);
   const fits = isRequired || (yield* freeCapacity(state, topic, loadOf(messages))) === undefined;
   const copied = onCopied === 'remove' ? [...new Set(share.forwarded)].flat() : [];
-  const toRemove = new Set(onCopied === 'remove-all' ? messages : copied);
+  const toRemove = new Set(onCopied === 'remove-all' ? messages.filter(isForwarded) : copied);
   const isWholeRun = run?.bodies.count === messages.length && links === undefined;
   if (isWholeRun && fits && (ttlMs ?? delayMs) === undefined && toRemove.size === 0) {
     addRun(state, topic, run);
@@ -321,10 +325,12 @@ function* addShare(state: QueueState, share: Share, publication: Publication): S
   }
 }
 
-const copyOf = (original: IncomingMessage): IncomingMessage =>
-  original.dedupId === undefined
-    ? original
-    : { ...original, dedupId: undefined, job: withoutUniqueness(original.job) };
+function copyOf(original: IncomingMessage): IncomingMessage {
+  const copy = original.recovery === undefined ? original : withoutRecovery(original);
+  return copy.dedupId === undefined
+    ? copy
+    : { ...copy, dedupId: undefined, job: withoutUniqueness(copy.job) };
+}
 
 /**
  * Returns why the topic cannot accept the message without dropping another message, or `undefined` if the topic can

@@ -2,6 +2,7 @@ import { type BytePiece, pieceOf, viewOf } from '../bytes/byte-writer.ts';
 import { PRIORITY_DEFAULT } from '../limits.ts';
 import { EncodedAttributes } from './attributes.ts';
 import type { DecodedMessage, MessageFields, Timing } from './message.ts';
+import type { Recovery } from './recovery.ts';
 
 /** The fields of a message that is about to be stored. */
 export interface HeadFields extends Omit<MessageFields, 'attributes'> {
@@ -14,6 +15,8 @@ export interface HeadFields extends Omit<MessageFields, 'attributes'> {
  */
 export interface IncomingMessage extends HeadFields, Timing {
   readonly body: BytePiece;
+  /** The exception, because recoveries are rare. */
+  readonly recovery?: Recovery;
 }
 
 /** Creates a message without optional fields. */

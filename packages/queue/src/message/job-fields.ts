@@ -165,7 +165,7 @@ const TYPED_ATTRIBUTES = where(
   (attributes) => typedBytesOf(attributes) <= TYPED_ATTRIBUTES_BYTES_MAX,
 );
 
-const ORIGIN = struct<Origin>({
+export const ORIGIN = struct<Origin>({
   topic: textWithin(1),
   topicNumber: u64From(1),
   sequence: u64From(1),
@@ -189,7 +189,7 @@ const LINKS = flagged<JobLinks>({
   formerId: optional(64, struct<JobId>(JOB_ID)),
 });
 
-const DEAD_COPY = struct<DeadCopy>({
+export const DEAD_COPY = struct<DeadCopy>({
   ...JOB_ID,
   dedupId: maybe(SHORT_NAME),
   topic: textWithin(1),

@@ -34,7 +34,7 @@ const delayedByClock = (until: number, now: { wallMs: number; at: number }): Mes
 
 /** Returns the message as a consumer will see it, except for its sequence. */
 export function contentOf(
-  { delayMs: _delay, deliverAt: _time, ttlMs: _ttl, ...fields }: NewMessage,
+  { delayMs: _delay, deliverAt: _time, ttlMs: _ttl, recovery: _recovery, ...fields }: NewMessage,
   { publishedAt, ttlMs }: { publishedAt: number; ttlMs: number | undefined },
 ): Omit<Message, 'sequence'> {
   const expiresAt = ttlMs === undefined ? undefined : publishedAt + ttlMs;

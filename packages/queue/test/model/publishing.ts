@@ -50,7 +50,7 @@ export function publish(
     if (before !== undefined && before.count !== messages.length) return refused('step-reused');
     if (before) return { ...published, ...before, duplicate: true, repeated: [] };
   }
-  const found = deduplicate(state, topic, messages, { predecessor });
+  const found = deduplicate(state, topic, messages.map(restore), { predecessor });
   if (found.deadLetter) return heldByDeadLetter(found.deadLetter);
   const { fresh, repeated } = found;
   const code = checkReplacements(found);
@@ -61,6 +61,14 @@ export function publish(
   applyDuplicates(state, found);
   if (producer !== undefined) rememberProducer(state, topic, { step: producer, result });
   return { ...published, ...result, duplicate: false, repeated };
+}
+
+/** Gives a recovered message its origin. A plain job that shares its dedup ID does not reserve it. */
+function restore(message: NewMessage): NewMessage {
+  const { isOwnTopic: _, sharesDedupId, ...source } = message.recovery ?? {};
+  const { dedupId: _dedupId, ...withoutId } = message;
+  const kept = sharesDedupId && message.job?.dedupUntil === undefined ? withoutId : message;
+  return Object.keys(source).length === 0 ? kept : { ...kept, job: { ...message.job, ...source } };
 }
 
 const findProducer = (
@@ -249,7 +257,12 @@ function addFanOut(state: ReferenceState, { source, fresh, arrivals, shares }: F
     const { by, position } = arrival;
     const original = fresh[position];
     if (original === undefined) return [];
-    const { dedupId: _dedupId, ...copy } = without(original, 'dedupUntil', 'onDuplicate');
+    const restored = original.recovery ? ['origin', 'deadCopy'] : [];
+    const {
+      dedupId: _dedupId,
+      recovery: _,
+      ...copy
+    } = without(original, 'dedupUntil', 'onDuplicate', ...restored);
     const sequence = source.lastSequence + 1 + position;
     const job =
       by?.recordSource && withCopySource(copy.job, { ...published, source: by.source, sequence });
@@ -314,7 +327,9 @@ function addArrived(
     (by) => by.source === topic.name && passes(state, by, message) && exists(state, by.topic),
   );
   const { onCopied } = topic.settings;
-  const isRemoved = onCopied === 'remove-all' || (isCopied && onCopied === 'remove');
+  const isRemoved =
+    message.recovery?.isOwnTopic !== true &&
+    (onCopied === 'remove-all' || (isCopied && onCopied === 'remove'));
   const reason = fitsAll || isRemoved ? undefined : refusalOfOne(topic, message);
   if (reason !== undefined) return reason;
   const held = addNew(state, topic, message);

@@ -105,6 +105,7 @@ export function arrivalsOf(
       const isMissing = !exists(state, topic);
       if (isMissing && by.deadLetterTo === undefined) continue;
       const next = wave
+        .filter(({ position }) => messages[position]?.recovery?.isOwnTopic !== true)
         .filter(({ position }) => isMissing || !seen.has(`${position} ${topic}`))
         .filter(({ position }) =>
           messages.slice(position, position + 1).some((m) => passes(state, by, m)),

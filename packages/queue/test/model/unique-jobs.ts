@@ -59,7 +59,7 @@ export function deduplicate(
   for (const [position, message] of messages.entries()) {
     const { dedupId, job } = message;
     const replaced = job?.onDuplicate === 'replace' ? ({ replaced: true } as const) : undefined;
-    if (dedupId === undefined || (replaced && hasSubscribers)) {
+    if (dedupId === undefined || message.recovery?.sharesDedupId || (replaced && hasSubscribers)) {
       fresh.push(message);
       continue;
     }

@@ -602,7 +602,24 @@ const version25: Row[] = [
 ];
 
 /** The commands and flags of cluster version 26. Add rows but never change one. */
-const version26: Row[] = [];
+const version26: Row[] = [
+  [
+    'publish a recovered job',
+    '01 02 0800 01000000 74 01000000 00000000 00000000 01000000 61 03 00 00',
+    {
+      kind: 'publish',
+      topic: 't',
+      producer: undefined,
+      messages: [
+        {
+          contentType: '',
+          body: Buffer.from('a'),
+          recovery: { isOwnTopic: true, sharesDedupId: true },
+        },
+      ],
+    },
+  ],
+];
 
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {

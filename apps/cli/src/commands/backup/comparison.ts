@@ -118,7 +118,7 @@ export class Comparison {
       );
     inform(
       io,
-      `Review the list, and then publish it once with \`rrmq publish ${topicArgument(this.#saved.name)} --messages --file FILE\`. The topic's subscribers get a second copy of each job.`,
+      `Review the list, and then publish it once with \`rrmq publish ${topicArgument(this.#saved.name)} --messages --file FILE\`.`,
     );
   }
 

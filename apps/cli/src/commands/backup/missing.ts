@@ -1,7 +1,12 @@
 import { RrmqError, type StoredMessage, type TopicInfo } from '@rrmq/client';
 import type { RrmqCommand } from '../../command.ts';
 import { Failure, exitCodes } from '../../failure.ts';
-import { EXACT_BODIES, type MessageRecord, recordOf, recordText } from '../../message-content.ts';
+import {
+  EXACT_BODIES,
+  type MessageRecord,
+  exportRecordOf,
+  recordText,
+} from '../../message-content.ts';
 import { Output } from '../../output.ts';
 import type { Context, Session } from '../../session.ts';
 import { Progress, countingTo } from '../../terminal/progress.ts';
@@ -112,7 +117,7 @@ async function printJobs(
   using progress = new Progress(io, countingTo('compared', total));
   try {
     for await (const job of client.topic(name).peek({ state: 'all', signal })) {
-      if (comparison.add(job)) await list.add(recordOf(job));
+      if (comparison.add(job)) await list.add(exportRecordOf(job, name));
       // The progress line would mix with the jobs on a terminal.
       if (!io.isTerminal.stdout) progress.step();
     }

@@ -16,6 +16,7 @@ import { noteLimit, parseLimit, printTables, resolveLimit, take } from '../../li
 import {
   type MessageRecord,
   countIn,
+  exportRecordOf,
   formatMessages,
   nounOf,
   recordOf,
@@ -208,7 +209,7 @@ export async function listMessages(
   const found = findMessages(session, selection);
   const count = output.isTable
     ? await printTables(io, found, (rows) => showMessageTable(session, rows, state))
-    : await printMessages(output, found);
+    : await printMessages(output, toRecords(found, recordOf));
   if (count === number && io.isTerminal.stdout) await noteTotal(session, selection);
   if (count > 0) return undefined;
   const isFiltered = !isEmpty(selection.filter);
@@ -284,13 +285,48 @@ async function* readMatches(
   yield* client.topic(topic).peek({ ...call, ...filter, state, order });
 }
 
+type Records = AsyncIterable<MessageRecord<StoredMessage>>;
+
+async function* toRecords(
+  found: AsyncIterable<StoredMessage>,
+  convert: (message: StoredMessage) => MessageRecord<StoredMessage>,
+): Records {
+  for await (const message of found) yield convert(message);
+}
+
+/** Yields the lines of an export in the order in which an import must publish them. */
+function findExported(session: Session, selection: Selection): Records {
+  const { topic, state } = selection;
+  const isNewestFirst = state === 'completed' && topic !== undefined;
+  const found = (isNewestFirst ? findOldestFirst : findMessages)(session, selection);
+  return toRecords(found, (job) => exportRecordOf(job, topic));
+}
+
+/** Yields the completed jobs that a list would show, in reverse order. */
+async function* findOldestFirst(
+  session: Session,
+  selection: Selection,
+): AsyncGenerator<StoredMessage> {
+  const isAll = selection.number === Infinity;
+  const newest: StoredMessage[] = [];
+  for await (const job of findMessages(session, isAll ? { ...selection, number: 1 } : selection))
+    newest.push(job);
+  if (!isAll) return yield* newest.toReversed();
+  // The bound ends the export even if workers outpace it.
+  const through = newest[0]?.completedAt ?? '';
+  for await (const job of findMessages(session, { ...selection, order: 'oldest' })) {
+    if ((job.completedAt ?? '') > through) return;
+    yield job;
+  }
+}
+
 /** Streams the messages, so that memory use stays constant for large topics. Resolves to their number. */
-async function printMessages(output: Output, found: AsyncIterable<StoredMessage>): Promise<number> {
+async function printMessages(output: Output, found: Records): Promise<number> {
   const list = output.messages<MessageRecord<StoredMessage>>(recordText);
   let count = 0;
   try {
     for await (const message of found) {
-      await list.add(recordOf(message));
+      await list.add(message);
       count += 1;
     }
   } finally {
@@ -310,7 +346,7 @@ async function exportMessages(
 ): Promise<void> {
   const { io, client, output, call } = session;
   const { topic } = selection;
-  const found = findMessages(session, selection);
+  const found = findExported(session, selection);
   if (path === '-') {
     await printMessages(new Output(io, 'jsonl'), found);
     return undefined;
@@ -327,12 +363,7 @@ async function exportMessages(
 }
 
 /** Saves the messages to a file, and resolves to their number. */
-async function writeExport(
-  io: Io,
-  found: AsyncIterable<StoredMessage>,
-  path: string,
-  force: boolean,
-): Promise<number> {
+async function writeExport(io: Io, found: Records, path: string, force: boolean): Promise<number> {
   await using file = await AtomicFile.create(path, force);
   using progress = new Progress(
     io,
@@ -340,7 +371,7 @@ async function writeExport(
   );
   let lines = '';
   for await (const message of found) {
-    lines += `${serializeJson(recordOf(message))}\n`;
+    lines += `${serializeJson(message)}\n`;
     progress.step(1);
     if (lines.length < WRITE_CHARS) continue;
     await file.write(Buffer.from(lines));

@@ -6,6 +6,7 @@ import type { Session } from '../../session.ts';
 import { Progress, counting } from '../../terminal/progress.ts';
 import { warn } from '../../terminal/text.ts';
 import { formatQuantity } from '../../units.ts';
+import { SharedIds } from './shared-ids.ts';
 import type { Source } from './source.ts';
 
 /** Publishes all messages in order. Stops at the first failure and reports how many messages were published. */
@@ -20,10 +21,10 @@ export async function publishAll(
   const startedMs = performance.now();
   let error: unknown;
   const ids = printIds && output.list<PublishReceipt>(({ id }) => id);
-  const tally: Tally = { progress, duplicates: 0, uncertain: 0, ids };
+  const tally: Tally = { progress, duplicates: 0, uncertain: 0, ids, shared: new SharedIds() };
   try {
-    for await (const batch of batchesOf(source.messages)) {
-      await publishBatch(session, topic, batch, tally);
+    for await (const batch of batchesOf(skipFirst(source.messages, skipped, tally.shared))) {
+      for (const part of tally.shared.split(batch)) await publishBatch(session, topic, part, tally);
       if (io.stop.aborted) break;
     }
   } catch (thrown) {
@@ -60,6 +61,19 @@ export async function publishAll(
   await output.note(`Published ${what} to "${topic}"${rate}.`);
 }
 
+async function* skipFirst(
+  messages: Source['messages'],
+  count: number,
+  shared: SharedIds,
+): AsyncGenerator<NewMessage> {
+  let left = count;
+  for await (const message of messages) {
+    left -= 1;
+    if (left < 0) yield message;
+    else shared.noteSkipped(message);
+  }
+}
+
 function howToResume(published: number, uncertain: number): string {
   if (uncertain === 0) return `Add --skip ${published} to resume.`;
   return `It may also have published the next ${formatQuantity(uncertain, 'job')}. To resume, add --skip ${published} plus the number of those that are in the topic or have been consumed.`;
@@ -72,6 +86,7 @@ const describeDuplicate = ({ id, replaced }: PublishReceipt, topic: string): str
 
 interface Tally {
   readonly progress: Progress;
+  readonly shared: SharedIds;
   /** Number of messages that were dropped as duplicates. */
   duplicates: number;
   /** Number of messages in a request whose outcome is unknown. */
@@ -99,6 +114,7 @@ async function publishBatch(
       ({ duplicate, replaced }, index) =>
         duplicate && !replaced && batch[index]?.dedupId !== undefined,
     ).length;
+    tally.shared.notePublished(batch, receipts);
     tally.last = receipts.at(-1);
     progress.step(batch.length);
     if (tally.ids === undefined) return;

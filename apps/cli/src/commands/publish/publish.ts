@@ -1,3 +1,4 @@
+import type { PublishReceipt } from '@rrmq/client';
 import { findDedupConflict } from '@rrmq/contract/internal';
 import { Option } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
@@ -112,9 +113,10 @@ async function publishAndWait(
       `Run \`rrmq topic set ${topicArgument(topic)} --retention 1d\`, or remove --wait.`,
     );
   }
-  for await (const { body, ...fields } of messages) {
+  for await (const message of messages) {
     if (io.stop.aborted) break;
-    const { id } = await client.topic(topic).publish(body, { ...fields, ...gracefulCall });
+    const [receipt] = await client.topic(topic).publishMany([message], gracefulCall);
+    const { id } = receipt as PublishReceipt;
     return waitForResult(session, topic, id, options);
   }
   throw new Failure(
@@ -136,10 +138,14 @@ declare the input as JSON with --jsonl, --content-type or a .json file name.
 Windows shells strip quotes, so on Windows write "{\\"id\\":1}" or use a file.
 
 --messages keeps each job's body, content type, key, priority, attributes,
-deduplication ID, retry settings, delivery time and expiry time, unless an
-option overrides it. It also reads exports of the dashboard and the HTTP API.
+deduplication ID, retry settings, origin, delivery time and expiry time, unless
+an option overrides it. It also reads exports of the dashboard and the HTTP API.
 Imported jobs get new IDs and publish times, and lose their state and
 failure history. Those that were dead or completed get the topic's default TTL.
+A job with a key that was retrying or snoozed is ready at once, so that it keeps
+its order. The jobs of an export are deduplicated against the topic, but not
+against each other. In their own topic, they are not copied to subscribers.
+Restoring an origin needs the "publish" scope on the origin's topic.
 If you have edited "body" so that it differs from "bodyText", "body" is used.
 
 --wait needs a topic with retention, and has the exit codes of \`rrmq wait\`.
@@ -212,24 +218,18 @@ function formatOf({ lines, jsonl, messages, contentType }: PublishOptions): Form
   );
 }
 
-/**
- * Drops the first `--skip` messages. On the rest, options such as `--key` and `--priority` override the message's own
- * fields.
- */
+/** Lets options such as `--key` and `--priority` override each message's own fields. */
 async function* withOptions(messages: Source['messages'], options: PublishOptions) {
   const [{ name }, fields] = [options, fieldsOf(options)];
   // A message cannot have both a delay and a delivery time.
   const overrides = fields.delayMs === undefined ? fields : { ...fields, deliverAt: undefined };
   const { backoff, attributes } = fields;
-  let { skip } = options;
   for await (const message of messages) {
-    if (skip > 0) skip -= 1;
-    else
-      yield {
-        ...message,
-        ...overrides,
-        ...(backoff && { backoff: { ...message.backoff, ...backoff } }),
-        ...(name && { attributes: { ...(attributes ?? message.attributes), name } }),
-      };
+    yield {
+      ...message,
+      ...overrides,
+      ...(backoff && { backoff: { ...message.backoff, ...backoff } }),
+      ...(name && { attributes: { ...(attributes ?? message.attributes), name } }),
+    };
   }
 }

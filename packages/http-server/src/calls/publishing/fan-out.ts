@@ -5,6 +5,7 @@ import {
   PatternMatcher,
   type Subscription,
   attributeNamesIn,
+  isForwarded,
 } from '@rrmq/queue/internal';
 import type { ServingNode } from '../../node/serving-node.ts';
 import { quote } from '../../replies/error-text.ts';
@@ -37,7 +38,9 @@ export function filteredNames(queue: QueueView, topic: string): Set<string> {
 function positionsReaching(queue: QueueView, { topic, messages }: Publish, subscriber: string) {
   const edges = subscriptionsTo(queue, topic);
   const patterns = new PatternMatcher(queue);
-  const known = new Map([[topic, [...messages.keys()]]]);
+  const known = new Map([
+    [topic, [...messages.keys()].filter((at) => isForwarded(messages[at] ?? {}))],
+  ]);
   // The recursion ends because subscriptions cannot form a cycle.
   const reaching = (target: string): number[] => {
     let positions = known.get(target);
@@ -99,7 +102,8 @@ export function checkUniqueJobs(
       'onDuplicate',
       `cannot be "replace", because topic ${quote(topic)} has subscribers, whose copies cannot be replaced. Publish to each subscriber directly, or omit onDuplicate, dedupUntil and dedupId.`,
     );
-  const unique = messages.filter(({ job }) => job?.dedupUntil !== undefined);
+  const unique = messages.filter((each) => each.job?.dedupUntil !== undefined && isForwarded(each));
+  if (unique.length === 0) return undefined;
   const patterns = new PatternMatcher(queue);
   const copiesAny = ({ filter, match, topic: name }: Subscription, all: readonly Content[]) => {
     const passing = all.filter((message) => matches(filter, message));

@@ -28,6 +28,7 @@ import {
 } from './header-fields.ts';
 import { fastParseMessage, fastParseMessages } from './message-fast-path.ts';
 import { checkTiming } from './message-timing.ts';
+import { isRecovered, withRecovery } from './recovered-jobs.ts';
 
 /** Parses the body of a publish request, which is either JSON messages or the raw bytes of one message. */
 export function parseMessages(
@@ -37,7 +38,11 @@ export function parseMessages(
 ): readonly NewMessage[] | ErrorReply {
   const fields = parseHeaderFields(call, topic);
   if (fields instanceof ErrorReply) return fields;
-  const messages = parseContent(content);
+  const parsed = parseContent(content);
+  if (parsed instanceof ErrorReply) return parsed;
+  const messages = parsed.some(isRecovered)
+    ? collect(parsed.map((message) => withRecovery(call, topic, message)))
+    : parsed;
   if (messages instanceof ErrorReply) return messages;
   if (fields === undefined)
     return messages.some(lacksDebounceKey) ? messages.map(withDebounceKey) : messages;

@@ -39,6 +39,7 @@ import {
 } from './header-fields.ts';
 import { checkTiming } from './message-timing.ts';
 import { parseMessage, withDebounceKey, withTraceContext } from './new-messages.ts';
+import { isRecovered, withRecovery } from './recovered-jobs.ts';
 
 /** Number of bytes read ahead while a batch is being committed. This also bounds the size of the next batch. */
 const READ_AHEAD_BYTES = 1_048_576;
@@ -195,14 +196,16 @@ class LineUpload {
     if (json.kind === 'malformed') return new ErrorReply('malformed-json', explainLine(line));
     if (json.kind === 'over-limit') return invalidBody(json.text);
     let message = parseMessage(json.value);
+    if (!(message instanceof ErrorReply) && isRecovered(message))
+      message = withRecovery(this.#call, this.#input.topic, message);
     if (this.#fields !== undefined && !(message instanceof ErrorReply))
       message = withHeaderFields(message, this.#fields);
     if (message instanceof ErrorReply) return message;
     const { node } = this.#call;
     // Batches are not sent through `propose`, which checks the version of other commands.
     const refusal =
-      message.job &&
-      (checkFeature(node, messagesFeature([message])) ??
+      (message.job ?? message.recovery) &&
+      (checkFeature(node, message.recovery ? 'recoveredJobs' : messagesFeature([message])) ??
         checkUniqueJobs(node, this.#input.topic, [message]));
     return (
       refusal ?? checkTiming(node, [message], () => this.#input.topic) ?? withDebounceKey(message)
