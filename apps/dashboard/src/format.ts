@@ -95,3 +95,7 @@ export function convertTimes<Part>(text: string, convert: (at: string) => Part):
   }
   return [...parts, text.slice(end)];
 }
+
+export const percentOf = (fraction: number): number => Math.round(fraction * 1000) / 10;
+
+export const percentText = (fraction: number): string => `${percentOf(fraction)}%`;

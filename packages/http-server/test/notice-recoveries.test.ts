@@ -10,7 +10,14 @@ const MINUTE_MS = 60_000;
 function play(kind: Problem['fields']['kind'], timeline: string): string[] {
   const incidents = new Incidents();
   const place = kind.startsWith('disk') || kind === 'node-down' ? { node: 2 } : { topic: 'orders' };
-  const fields = { kind, severity: 'warning', summary: '', advice: '', ...place } as const;
+  const fields = {
+    kind,
+    severity: 'warning',
+    title: () => '',
+    summary: '',
+    advice: '',
+    ...place,
+  } as const;
   return Array.from(timeline).flatMap((state, minute) => {
     const problems = state === 'x' ? [{ id: String(minute), since: 0, graceMs: 0, fields }] : [];
     return incidents

@@ -141,6 +141,8 @@ describe('a paused restore', () => {
         since: expect.any(String),
         summary: 'A restore is unfinished, so the topics and schedules that it paused do not run.',
         advice: expect.not.stringMatching(/orders|failed|nightly|\d/),
+        adviceItems: [{ code: 'fix', text: expect.not.stringMatching(/orders|failed|nightly|\d/) }],
+        title: expect.not.stringMatching(/orders|failed|nightly|\d/),
         command: 'rrmq backup resume',
       },
     ]);

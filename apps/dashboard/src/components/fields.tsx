@@ -3,7 +3,7 @@ import '../styles/jobs.css';
 import { FAILURES_MAX } from '@rrmq/contract';
 import { durationText, readDuration, readRate, readSize, sizeText } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
-import { formatCount, formatLocalTime } from '../format.ts';
+import { formatCount, formatLocalTime, percentOf } from '../format.ts';
 import { Field, numberOf, textOf } from './forms.tsx';
 
 interface NumberProps {
@@ -118,10 +118,6 @@ export function FailuresField({ value, ...field }: Omit<NumberProps, 'min'>) {
 /** Reads a `FailuresField`. Returns `null` for unlimited, and `undefined` if the field is empty or absent. */
 export const failuresOf = (form: FormData, name: string): number | null | undefined =>
   readFailures(textOf(form, name));
-
-const percentOf = (fraction: number): number => Math.round(fraction * 1000) / 10;
-
-export const percentText = (fraction: number): string => `${percentOf(fraction)}%`;
 
 /** Renders a field for a percentage. `value` is a fraction from 0 to 1. */
 export function PercentField({ label, value, ...input }: Omit<NumberProps, 'min'>) {

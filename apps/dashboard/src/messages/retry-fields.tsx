@@ -11,10 +11,9 @@ import {
   durationOf,
   failuresOf,
   fractionOf,
-  percentText,
 } from '../components/fields.tsx';
 import { numberOf } from '../components/forms.tsx';
-import { formatCount, formatExactDuration } from '../format.ts';
+import { formatCount, formatExactDuration, percentText } from '../format.ts';
 
 type Overrides = Pick<PeekedBody, 'maxFailures' | 'maxCrashes' | 'backoff'>;
 

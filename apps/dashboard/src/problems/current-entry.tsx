@@ -20,7 +20,7 @@ import {
   toJobsLink,
 } from './problem-actions.tsx';
 import { type Group, type Problem, listRedrives } from './problem-groups.ts';
-import { findLimit, isCaveat, isSecondary, mergeAdvice, toneOf } from './problem-text.ts';
+import { formatLimit, isCaveat, isSecondary, mergeAdvice, toneOf } from './problem-text.ts';
 import { type Thresholds, findThresholds } from './threshold-dialog.tsx';
 
 /** Many blocked keys or schedules each have a line or a button. The rest appear with the details. */
@@ -103,11 +103,10 @@ export function CurrentEntry(props: Props) {
   const steps = listSteps(problems);
   const { primary, needsFix, secondary, further } = listControls(props, steps);
   const advice = mergeAdvice([...steps, ...problems]);
-  const isFirst = (sentence: string): boolean =>
-    isCaveat(sentence) ||
-    (steps.some((step) => step.advice.includes(sentence)) && !isSecondary(sentence));
-  // The advice of another problem can continue that of the lead, and so replace it.
-  const first = advice.some(isFirst) ? advice.filter(isFirst) : advice.slice(0, 1);
+  const ofSteps = new Set(mergeAdvice(steps).map(({ text }) => text));
+  const first = advice.filter(
+    (item) => isCaveat(item) || (ofSteps.has(item.text) && !isSecondary(item)),
+  );
   const ordered = [...new Set([findBlocker(problems) ?? worst, ...problems])];
   const lines = ordered.filter((each, index) => index < LINES_MAX || steps.includes(each));
   const hidden = problems.length - lines.length;
@@ -129,7 +128,7 @@ export function CurrentEntry(props: Props) {
           renderMore={(problem) => isExpanded && <Details problem={problem} />}
         />
         <p class={needsFix && !isExpanded ? 'advice urgent' : 'advice'}>
-          <Advice sentences={isExpanded ? advice : first} problems={problems} />{' '}
+          <Advice items={isExpanded ? advice : first} problems={problems} />{' '}
           <button class="quiet" aria-expanded={isExpanded} onClick={() => setExpanded(!isExpanded)}>
             {isExpanded ? 'Hide details' : `Show ${more}`}
           </button>
@@ -148,7 +147,7 @@ export function CurrentEntry(props: Props) {
 
 function Details({ problem }: { problem: Problem }) {
   const { since, jobs, schedule } = problem;
-  const limit = findLimit(problem);
+  const limit = formatLimit(problem);
   const links = [
     ...(jobs === undefined ? [] : [toJobsLink(jobs)]),
     ...listExampleLink(problem),

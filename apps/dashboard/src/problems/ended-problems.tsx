@@ -194,12 +194,12 @@ function EndedEntry({ problems, linesMax, work, onChange }: EntryProps) {
         />
         {steps.length > 0 && (
           <p class="advice">
-            <Advice sentences={steps} problems={problems} />
+            <Advice items={steps} problems={problems} />
           </p>
         )}
         {caveat.length > 0 && (
           <p class="advice caveat">
-            <Advice sentences={caveat} problems={problems} />
+            <Advice items={caveat} problems={problems} />
           </p>
         )}
       </div>

@@ -7,7 +7,7 @@ import { firstLineOf, printable } from '../messages/reason.tsx';
 import { CLUSTER_HREF, route, searchHref, topicHref } from '../route.ts';
 import type { Count, TopicWork } from './affected-work.ts';
 import { type Problem, dropRepeats } from './problem-groups.ts';
-import { REVIEW_REQUEST, labelOf, shortenSummary, toPastTense, toneOf } from './problem-text.ts';
+import { type AdviceItem, isCaveat, labelOf, listAdvice, toneOf } from './problem-text.ts';
 
 interface HeadingProps {
   readonly topic: string | undefined;
@@ -59,7 +59,6 @@ export function ProblemLines({ problems, renderMore }: LinesProps) {
 
 function Line({ problem, children }: { problem: Problem; children: ComponentChildren }) {
   const hasEnded = problem.endedAt !== undefined;
-  const summary = shortenSummary(problem);
   const label = labelOf(problem);
   return (
     <p class="line">
@@ -67,7 +66,7 @@ function Line({ problem, children }: { problem: Problem; children: ComponentChil
         {label.replace(/^(?!onDead)./, (first) => first.toUpperCase())}
       </b>{' '}
       <span>
-        <TextWithTimes text={printable(hasEnded ? toPastTense(summary) : summary)} />
+        <TextWithTimes text={printable(problem.title ?? problem.summary)} />
         {children}
       </span>
     </p>
@@ -75,26 +74,26 @@ function Line({ problem, children }: { problem: Problem; children: ComponentChil
 }
 
 interface AdviceProps {
-  readonly sentences: readonly string[];
+  readonly items: readonly AdviceItem[];
   readonly problems: readonly Problem[];
 }
 
 /** Shows advice, and links its request for a review to the dead letters from before the outage. */
-export function Advice({ sentences, problems }: AdviceProps) {
-  const late = problems.filter(({ advice }) => advice.includes(REVIEW_REQUEST));
+export function Advice({ items, problems }: AdviceProps) {
+  const late = problems.filter((each) => listAdvice(each).some(isCaveat));
   const [until] = late.flatMap(({ jobs }) => jobs?.since ?? []).toSorted();
   const href = searchHref({ topic: late[0]?.topic, state: 'dead', until, only: 'jobs' });
   return (
     <>
-      {sentences.map((sentence, index) => (
-        <Fragment key={sentence}>
+      {items.map(({ code, text }, index) => (
+        <Fragment key={text}>
           {index > 0 && ' '}
-          {sentence === REVIEW_REQUEST ? (
+          {code === 'review-earlier' ? (
             <a class="review" href={href}>
-              {sentence}
+              {text}
             </a>
           ) : (
-            <TextWithTimes text={printable(sentence)} />
+            <TextWithTimes text={printable(text)} />
           )}
         </Fragment>
       ))}

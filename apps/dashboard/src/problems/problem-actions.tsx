@@ -160,7 +160,7 @@ export function listRedriveButtons(
   const caveat = mergeAdvice(problems).filter(isCaveat);
   const outage = {
     isCurrent: problems.some(({ endedAt }) => endedAt === undefined),
-    caveat: caveat.length > 0 ? <Advice sentences={caveat} problems={problems} /> : undefined,
+    caveat: caveat.length > 0 ? <Advice items={caveat} problems={problems} /> : undefined,
     topicTotal: findTotal(work),
   };
   return filters.map((query) => ({

@@ -19,7 +19,6 @@ import {
   durationOf,
   failuresOf,
   fractionOf,
-  percentText,
   sizeOf,
 } from '../components/fields.tsx';
 import {
@@ -32,7 +31,7 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
-import { formatCount } from '../format.ts';
+import { formatCount, percentText } from '../format.ts';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
 import { findLosses } from './losses.ts';

@@ -1,7 +1,8 @@
 // The form field for one of a topic's `alerts`, which is a share, a duration or off.
 import { type TopicSetting, durationText, readDuration } from '@rrmq/contract/internal';
-import { CheckedField, percentText } from '../components/fields.tsx';
+import { CheckedField } from '../components/fields.tsx';
 import { textOf } from '../components/forms.tsx';
+import { percentText } from '../format.ts';
 
 export function formatThreshold({ kind }: TopicSetting, value: unknown): string {
   if (typeof value !== 'number') return 'off';

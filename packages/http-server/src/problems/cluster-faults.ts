@@ -15,9 +15,10 @@ import { findBackupFaults } from './failing-backups.ts';
 import { BRIEF_MS, DEPLOY_MS, type Finding } from './finding.ts';
 import { describeRestoreSetting, findEmptyStart } from './lost-data.ts';
 import { findMisplacedBackups } from './misplaced-backups.ts';
+import { FIX_FAILURES, type Title, entitle, fix, recover } from './problem-fields.ts';
 import { getAlerts } from './topic-alerts.ts';
 import { isRestoreUnfinished } from './unfinished-restore.ts';
-import { formatBytes, formatElapsed, formatNumber, shellWord } from './wording.ts';
+import { formatBytes, formatElapsed, formatNumber, shellWord, spellElapsed } from './wording.ts';
 
 /** How long the advice for a low disk mentions that history was deleted. */
 const PURGE_MS = 86_400_000;
@@ -61,43 +62,58 @@ export function* findNodeFaults(
         ...rest,
       });
     if (!live) {
-      const summary = `${isLearner ? 'Learner' : 'Node'} ${id} is not responding to the leader.`;
+      const title: Title = (tense) =>
+        `${isLearner ? 'Learner' : 'Node'} ${id} ${tense('is', 'was')} not responding to the leader.`;
       const advice =
         'Restart the node or repair its network connection. Do not restart another node until this one is back.';
-      add({ kind: 'node-down', severity, summary, advice }, { graceMs: BRIEF_MS });
+      add({ kind: 'node-down', severity, ...entitle(title), advice }, { graceMs: BRIEF_MS });
       continue;
     }
     const expiry = findExpiry(id, certificates, Date.now());
     if (expiry !== undefined)
-      add({ kind: 'certificate-expiring', ...expiry, advice: RENEWAL_ADVICE });
+      add({
+        kind: 'certificate-expiring',
+        ...expiry,
+        title: () => expiry.summary,
+        advice: RENEWAL_ADVICE,
+      });
     const damage = describeDamage(id, report.data);
-    if (damage !== undefined) add({ kind: 'data-damaged', severity, ...damage });
+    if (damage !== undefined)
+      add({
+        kind: 'data-damaged',
+        severity,
+        ...damage,
+        title: (tense) =>
+          `The ${report.data?.damaged} of node ${id} ${tense('is', 'was')} damaged.`,
+      });
     const isIgnored = report.restoreFrom === 'ignored';
     if (isIgnored || (report.restoreFrom === 'used' && !isRestoreUnfinished(node)))
       findings.push(describeRestoreSetting(id, { isIgnored, hasStartedEmpty }));
     const disk = `The disk of node ${id}`;
     if (slowSyncMs >= DISK_SLOW_MS) {
       const isHung = unfinishedSyncMs >= DISK_HUNG_MS;
-      const summary = isHung
-        ? `${disk} has not finished a write for ${Math.round(unfinishedSyncMs / 1000)} seconds.`
-        : `${disk} takes up to ${(syncMsMax / 1000).toFixed(1)} seconds per write.`;
+      const title: Title = (tense) =>
+        isHung
+          ? `${disk} ${tense('has', 'had')} not finished a write for ${Math.round(unfinishedSyncMs / 1000)} seconds.`
+          : `${disk} ${tense('takes', 'took')} up to ${(syncMsMax / 1000).toFixed(1)} seconds per write.`;
       add({
         kind: 'disk-slow',
         severity: isHung || isImpaired ? severity : 'warning',
-        summary,
+        ...entitle(title),
         advice: SLOW_DISK_ADVICE,
       });
     }
     if (room && freeBytes >= lowBytes && !(purgedAgoMs < DEPLOY_MS && id === self)) continue;
     const { advice, details } = (usage ??= yield* adviseOnDiskSpace(node, purgedAgoMs < PURGE_MS));
-    const summary = room
-      ? `${disk} has only ${formatBytes(freeBytes)} left.`
-      : `${disk} is too full to accept more jobs.`;
+    const title: Title = (tense) =>
+      room
+        ? `${disk} ${tense('has', 'had')} only ${formatBytes(freeBytes)} left.`
+        : `${disk} ${tense('is', 'was')} too full to accept more jobs.`;
     add(
       {
         kind: room ? 'disk-low' : 'disk-full',
         severity: room ? 'warning' : severity,
-        summary,
+        ...entitle(title),
         advice,
       },
       details && { details },
@@ -124,7 +140,10 @@ function findWebhookFault({ webhook: { failure } }: ServingNode, node: number): 
   const fields = {
     kind: 'webhook-failing',
     severity: 'critical',
-    summary: `Node ${node} cannot deliver notices to the alert webhook.`,
+    ...entitle(
+      (tense) =>
+        `Node ${node} ${tense('cannot', 'could not')} deliver notices to the alert webhook.`,
+    ),
     error: failure.error,
     advice:
       'Check that the webhook still exists, and that --alert-url and --alert-format match it. The leader keeps trying, and any delivery ends this problem.',
@@ -152,7 +171,7 @@ function* adviseOnDiskSpace({ queue, info }: ServingNode, hasPurged: boolean): S
 }
 
 /** Why a topic rejects the message of a schedule, and what helps. */
-const REFUSALS: Readonly<Record<string, readonly [error: string, fix: string]>> = {
+const REFUSALS: Readonly<Record<string, readonly [error: string, cure: string]>> = {
   'unknown-topic': ['The topic does not exist.', 'Create the topic'],
   paused: ['Publishing is paused.', 'Resume publishing'],
   'topic-full': ['The topic is full.', 'Drain the topic or raise its limit'],
@@ -175,11 +194,14 @@ function findSkippedRuns({ queue }: ServingNode, schedule: Schedule): Finding | 
   if (limit === null || skippedMs <= limit) return undefined;
   const holder = queue.jobs.find(last)?.topic;
   const id = messageId(last.topicNumber, last.sequence);
+  const describe = (format: (ms: number) => string): string =>
+    `Schedule ${quote(name)} skipped its last ${formatNumber(count)} runs over ${format(skippedMs)}, because an earlier job was unfinished`;
   return {
     fields: {
       kind: 'schedule-failing',
       severity: 'warning',
-      summary: `Schedule ${quote(name)} skipped its last ${formatNumber(count)} runs over ${formatElapsed(skippedMs)}, because an earlier job was unfinished; the limit is ${durationText(limit)}.`,
+      title: () => `${describe(spellElapsed)}.`,
+      summary: `${describe(formatElapsed)}; the limit is ${durationText(limit)}.`,
       advice:
         'Check what that job is waiting for. The schedule runs again after the job has ended.',
       command: `rrmq schedule show ${shellWord(name, 'name')}`,
@@ -211,18 +233,20 @@ function findFailedRuns(node: ServingNode, schedule: Schedule): Finding | undefi
   // A schedule that has no more runs cannot recover, so deleting its dead letter ends the problem.
   if (nextAt === undefined && job !== undefined && node.queue.jobs.find(run) === undefined)
     return undefined;
-  const [error, fix] = REFUSALS[run.outcome] ?? [];
+  const [error, cure] = REFUSALS[run.outcome] ?? [];
   const runs = failures.length === 1 ? 'its last run' : `its last ${failures.length} runs`;
   const id = messageId(run.topicNumber, run.sequence);
+  const cause = `Schedule ${quote(name)} failed ${runs}, because ${job ? 'the job died in' : 'it could not publish to'}`;
   return {
     fields: {
       kind: 'schedule-failing',
       severity: failures.length === 1 ? 'warning' : 'critical',
-      summary: `Schedule ${quote(name)} failed ${runs}, because ${job ? 'the job died in' : 'it could not publish to'} topic ${quote(topic)}.`,
+      title: () => `${cause} this topic.`,
+      summary: `${cause} topic ${quote(topic)}.`,
       ...(error !== undefined && { error }),
       advice: job
-        ? 'Fix the cause of the failure. Then redrive the job, or wait for the next run.'
-        : `${fix}. Then run the schedule now, or wait for the next run.`,
+        ? [FIX_FAILURES, recover('Then redrive the job, or wait for the next run.')]
+        : [fix(`${cure}.`), recover('Then run the schedule now, or wait for the next run.')],
       command: `rrmq schedule show ${shellWord(name, 'name')}`,
       topic,
       schedule: name,

@@ -5,8 +5,9 @@ import { findJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';
 import { explainKey, explainPause, explainTopicLimit } from './backlog.ts';
 import type { Examined, Finding } from './finding.ts';
+import { type Tense, fix, raiseThreshold } from './problem-fields.ts';
 import { getAlerts } from './topic-alerts.ts';
-import { formatCount, formatElapsed, shellWord } from './wording.ts';
+import { formatCount, formatElapsed, shellWord, spellElapsed } from './wording.ts';
 
 export function findLongWait(examined: Examined): Finding | undefined {
   const { node, topic, stats, now } = examined;
@@ -22,8 +23,13 @@ export function findLongWait(examined: Examined): Finding | undefined {
   const describe = (mayRead: boolean) => {
     const { summary, advice, command, key } = explainWait(examined, oldest.key, mayRead);
     return {
+      title: (tense: Tense) =>
+        `A job ${tense('has', 'had')} been ready for ${spellElapsed(waitMs)}.${tense(` ${summary}`, '')}`,
       summary: `A job has been ready for ${formatElapsed(waitMs)} in topic ${quote(topic.name)}; the limit is ${durationText(limit)}. ${summary}`,
-      advice: `${advice} If the wait is intended, raise alerts.maxWaitMs.`,
+      advice: [
+        ...(advice === undefined ? [] : [fix(advice)]),
+        raiseThreshold('If the wait is intended, raise alerts.maxWaitMs.'),
+      ],
       ...(command !== undefined && { command }),
       ...(key !== undefined && { key }),
     };

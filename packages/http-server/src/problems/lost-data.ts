@@ -2,6 +2,7 @@
 import { toLogTime } from '@rrmq/queue/internal';
 import type { ServingNode } from '../node/serving-node.ts';
 import { type Finding, forAdministrators } from './finding.ts';
+import { type Title, entitle, fix } from './problem-fields.ts';
 import { shellWord } from './wording.ts';
 
 /** After a week of new jobs, the operator has evidently accepted the empty start. */
@@ -22,39 +23,49 @@ export function findEmptyStart({ info, queue, group }: ServingNode, now: number)
   const since = toLogTime(queue, atMs);
   const expiresAt = since + EMPTY_START_MS;
   if (now >= expiresAt) return [];
-  const summarize = (where: string): string =>
-    `The server may have lost its jobs. It started with an empty data directory, but ${where} has backups of earlier data.`;
+  const describe = (where: string) =>
+    entitle(
+      (tense) =>
+        `The server may have lost its jobs. It started with an empty data directory, but ${where} ${tense('has', 'had')} backups of earlier data.`,
+    );
   const fields = {
     kind: 'started-empty',
     severity: 'warning',
-    summary: summarize('its backup location'),
-    advice: `${RECOVERY_ADVICE} If you started empty on purpose, change --backup-to.`,
+    ...describe('its backup location'),
+    advice: [fix(RECOVERY_ADVICE), fix('If you started empty on purpose, change --backup-to.')],
     command: 'rrmq backup list <location>',
     node: group.status().id,
   } as const;
   const command = `rrmq backup list ${shellWord(location, 'location')}`;
-  const details = forAdministrators({ summary: summarize(location), command });
+  const details = forAdministrators({ ...describe(location), command });
   return [{ fields, details, since, expiresAt, graceMs: 0 }];
 }
 
 const REMOVAL_ADVICE =
   'Remove --restore-from or RRMQ_RESTORE_FROM from the settings, and restart the server.';
 
-const RESTORE_ADVICE = `The setting restores only into an empty data directory. ${RECOVERY_ADVICE}`;
+const RESTORE_ADVICE = [
+  fix('The setting restores only into an empty data directory.'),
+  fix(RECOVERY_ADVICE),
+];
 
 /** Describes a `--restore-from` of `node` that has nothing left to do. */
 export function describeRestoreSetting(
   node: number,
   { isIgnored, hasStartedEmpty }: { isIgnored: boolean; hasStartedEmpty: boolean },
 ): Finding {
-  const state = isIgnored
-    ? `Node ${node} has ignored --restore-from, but the setting is still there.`
-    : `Node ${node} has finished its restore, but --restore-from is still set.`;
+  const state: Title = (tense) =>
+    isIgnored
+      ? `Node ${node} ${tense('has', 'had')} ignored --restore-from, but the setting ${tense('is', 'was')} still there.`
+      : `Node ${node} ${tense('has', 'had')} finished its restore, but --restore-from ${tense('is', 'was')} still set.`;
   return {
     fields: {
       kind: 'restore-from-set',
       severity: 'warning',
-      summary: `${state} A single server that loses its disk would restore that backup, with outdated jobs and revoked tokens.`,
+      ...entitle(
+        (tense) =>
+          `${state(tense)} A single server that loses its disk would restore that backup, with outdated jobs and revoked tokens.`,
+      ),
       advice: hasStartedEmpty ? RESTORE_ADVICE : REMOVAL_ADVICE,
       node,
     },

@@ -9,6 +9,7 @@ import { parkedFrom } from '../selecting/parked-jobs.ts';
 import { explainPause, retryNowCommand } from './backlog.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { findLongWait } from './long-waits.ts';
+import { type Fields, listAdvice, raiseThreshold } from './problem-fields.ts';
 import { getAlerts } from './topic-alerts.ts';
 import { formatCount, formatNumber, shellWord } from './wording.ts';
 
@@ -57,7 +58,10 @@ function allowUnattended(examined: Examined, finding: Omit<Finding, 'graceMs'>):
   const graceSetting = 'alerts.maxUnattendedMs';
   const limit = getAlerts(examined.topic.settings).maxUnattendedMs;
   if (limit === null) return { ...finding, graceSetting, graceMs: Infinity };
-  const advice = `${finding.fields.advice} If this may last longer than ${durationText(limit)}, raise ${graceSetting}.`;
+  const advice = [
+    ...listAdvice(finding.fields.advice),
+    raiseThreshold(`If this may last longer than ${durationText(limit)}, raise ${graceSetting}.`),
+  ];
   return { ...finding, fields: { ...finding.fields, advice }, graceSetting, graceMs: limit };
 }
 
@@ -74,6 +78,8 @@ function findFullTopic(examined: Examined): Finding | undefined {
     fields: {
       kind: 'topic-full',
       severity: 'critical',
+      title: (tense) =>
+        `This topic ${tense('has', 'had')} reached its limit of ${limit}, so it ${tense('rejects', 'rejected')} new jobs.`,
       summary: `Topic ${quote(topic.name)} has reached its limit of ${limit}, so it rejects new jobs.`,
       advice: 'Let workers drain the topic, or raise its limit.',
       command: `rrmq topic show ${shellWord(topic.name)}`,
@@ -96,6 +102,10 @@ function findPause(examined: Examined, what: 'receiving' | 'publishing'): Findin
     fields: {
       kind: 'topic-paused',
       severity: 'warning',
+      title: (tense) =>
+        what === 'receiving'
+          ? `Receiving ${tense('is', 'was')} paused, which ${tense('holds', 'held')} back ${formatCount(stats.ready, 'ready job')}.`
+          : `Publishing ${tense('is', 'was')} paused, so this topic ${tense('rejects', 'rejected')} new jobs.`,
       summary: effect,
       advice: `Resume ${what} if the pause is no longer needed.`,
       command,
@@ -128,6 +138,8 @@ function findMissingWorker(examined: Examined): Finding | undefined {
       kind: 'no-worker',
       // A worker that holds leases may only have blocked its event loop.
       severity: stats.leased === 0 ? 'critical' : 'warning',
+      title: (tense) =>
+        `${formatCount(stats.ready, 'ready job')} ${stats.ready === 1 ? tense('is', 'was') : tense('are', 'were')} waiting.`,
       summary: `No worker is receiving from topic ${quote(topic.name)}, which has ${formatCount(stats.ready, 'ready job')}.`,
       advice:
         stats.leased === 0
@@ -161,20 +173,23 @@ function findBlockedKey(examined: Examined): Finding | undefined {
   const { key } = blocked;
   const isStep = holder.state === 'waiting';
   const id = getJobId(queue, topic.number, holder.message);
-  const summarize = (subject: string): string =>
-    `${subject} of topic ${quote(topic.name)} is blocked by a failing job, which holds back ${formatCount(blocked.ready, 'ready job')}.`;
+  const describe = (subject: string): Pick<Fields, 'title' | 'summary'> => ({
+    title: (tense) =>
+      `${subject} ${tense('is', 'was')} blocked by a failing job, which ${tense('holds', 'held')} back ${formatCount(blocked.ready, 'ready job')}.`,
+    summary: `${subject} of topic ${quote(topic.name)} is blocked by a failing job, which holds back ${formatCount(blocked.ready, 'ready job')}.`,
+  });
   return {
     fields: {
       kind: 'key-blocked',
       severity: 'warning',
-      summary: summarize('A key'),
+      ...describe('A key'),
       advice: 'Fix the cause of the failure, and then run the failed job now.',
       topic: topic.name,
     },
     details: {
       topics: [topic.name],
       fields: {
-        summary: summarize(`Key ${quote(key)}`),
+        ...describe(`Key ${quote(key)}`),
         error: findCause(holder, queue).line,
         command: retryNowCommand(examined, isStep, id),
         action: 'run-now',
@@ -203,14 +218,16 @@ function findStuckJob(examined: Examined): Finding | undefined {
   const id = findJobId(node.queue, topic.number, oldest.sequence);
   const subject =
     stuck.length === 1
-      ? 'A job is'
-      : `${stuck.length === SAMPLE.limit ? 'At least ' : ''}${stuck.length} jobs are`;
+      ? 'A job'
+      : `${stuck.length === SAMPLE.limit ? 'At least ' : ''}${stuck.length} jobs`;
+  const [is, was] = stuck.length === 1 ? ['is', 'was'] : ['are', 'were'];
   const backlog = stats.ready > 0 ? `, which has ${formatCount(stats.ready, 'ready job')}` : '';
   return {
     fields: {
       kind: 'job-stuck',
       severity: 'warning',
-      summary: `${subject} running unusually long without progress in topic ${quote(topic.name)}${backlog}.`,
+      title: (tense) => `${subject} ${tense(is, was)} running unusually long without progress.`,
+      summary: `${subject} ${is} running unusually long without progress in topic ${quote(topic.name)}${backlog}.`,
       advice:
         'Check whether the handler hangs, and give the worker a job timeout that covers the normal run time. If the handler blocks its process, follow "Stop a handler that hangs" in the manual.',
       topic: topic.name,

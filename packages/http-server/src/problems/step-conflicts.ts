@@ -29,6 +29,8 @@ export function findConflicts(
     fields: {
       kind: 'jobs-failing',
       severity: waiting.length === 1 ? 'warning' : 'critical',
+      title: (tense) =>
+        `${subject} ${tense('cannot', 'could not')} continue, because the handler ${tense('does', 'did')} not repeat the recorded steps.`,
       summary: `${subject} in topic ${quote(topic.name)} cannot continue, because the handler does not repeat the recorded steps.`,
       topic: topic.name,
       advice: ADVICE,

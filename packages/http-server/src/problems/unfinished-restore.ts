@@ -1,6 +1,7 @@
 // A restore is finished only when the work runs again. This file finds one that is not.
 import type { ServingNode } from '../node/serving-node.ts';
 import { DEPLOY_MS, type Finding, forAdministrators } from './finding.ts';
+import { type Title, entitle } from './problem-fields.ts';
 import { formatCount } from './wording.ts';
 
 const KIND = { kind: 'restore-unfinished', severity: 'warning' } as const;
@@ -25,8 +26,9 @@ function describeLoading({ info }: ServingNode): Finding {
   const advice = info.isRestoring?.()
     ? 'Wait for the restore to finish. If it is interrupted, the server logs the reason and tries again.'
     : 'Wait for the restore to finish. If it was interrupted, run "rrmq backup restore FILE" again with the same backup.';
-  const summary = 'A restore has not finished loading its backup, so all other writes are refused.';
-  return { fields: { ...KIND, summary, advice }, graceMs: DEPLOY_MS };
+  const title: Title = (tense) =>
+    `A restore ${tense('has', 'had')} not finished loading its backup, so all other writes ${tense('are', 'were')} refused.`;
+  return { fields: { ...KIND, ...entitle(title), advice }, graceMs: DEPLOY_MS };
 }
 
 function findPauses({ queue }: ServingNode): Finding | undefined {
@@ -39,16 +41,20 @@ function findPauses({ queue }: ServingNode): Finding | undefined {
     topics.size > 0 && `the deliveries and sleeping jobs of ${formatCount(topics.size, 'topic')}`,
     schedules > 0 && formatCount(schedules, 'schedule'),
   ].filter((text) => text !== false);
-  const summary = `A restore is unfinished, and still pauses ${paused.join(', as well as ')}.`;
+  const title: Title = (tense) =>
+    `A restore ${tense('is', 'was')} unfinished, and still ${tense('pauses', 'paused')} ${paused.join(', as well as ')}.`;
   return {
     fields: {
       ...KIND,
-      summary: 'A restore is unfinished, so the topics and schedules that it paused do not run.',
+      ...entitle(
+        (tense) =>
+          `A restore ${tense('is', 'was')} unfinished, so the topics and schedules that it paused ${tense('do', 'did')} not run.`,
+      ),
       advice: RESUME_ADVICE,
       command: 'rrmq backup resume',
     },
     // The counts include topics that a limited token may not know about.
-    details: forAdministrators({ summary }),
+    details: forAdministrators(entitle(title)),
     affectedTopics: [...topics, ...schedulesByTopic.keys()],
     graceMs: 0,
   };

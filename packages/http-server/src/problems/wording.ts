@@ -8,9 +8,6 @@ export function shellWord(name: string, placeholder = 'topic'): string {
   return /^[\w.:/@-]+$/.test(name) ? name : `'${name.replaceAll("'", String.raw`'\''`)}'`;
 }
 
-export const describeMissedStart = (since: string): string =>
-  `The outage may have begun before this leader took over, so jobs that died before ${since} are not included. Review those too.`;
-
 export const formatNumber = (count: number): string =>
   String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
 
@@ -18,6 +15,24 @@ export const formatCount = (count: number, noun: string): string =>
   `${formatNumber(count)} ${noun}${count === 1 ? '' : 's'}`;
 
 export const formatShare = (share: number): string => `${Math.round(share * 1000) / 10}%`;
+
+const UNITS = [
+  ['day', 86_400],
+  ['hour', 3600],
+  ['minute', 60],
+  ['second', 1],
+] as const;
+
+/** Writes a duration in words, with its two largest units, such as `2 hours 12 minutes`. */
+export function spellElapsed(ms: number): string {
+  let seconds = Math.max(Math.ceil(ms / 1000), 1);
+  const parts = UNITS.flatMap(([unit, size]) => {
+    const count = Math.floor(seconds / size);
+    seconds -= count * size;
+    return count > 0 ? formatCount(count, unit) : [];
+  });
+  return parts.slice(0, 2).join(' ');
+}
 
 /** Rounds up to seconds, so that a time above a limit never reads as equal to that limit. */
 export const formatElapsed = (ms: number): string => durationText(Math.ceil(ms / 1000) * 1000);
