@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { readRetryAfterMs } from '@rrmq/contract/internal';
 import type { HttpServerOptions } from '@rrmq/http-server';
 import { checkServerIdentity } from '@rrmq/raft/internal';
 import type { PlainResponse } from 'got';
@@ -11,25 +12,34 @@ const TIMEOUT_MS = 5000;
  * Returns the function that posts notices to `url`. The URL is a secret, so a failure is described
  * only by its status or code. An error's message or a response's body could repeat the URL.
  */
-export function createAlertWebhook(url: string | undefined): HttpServerOptions['postNotice'] {
-  if (url === undefined) return undefined;
+export function createAlertWebhook(
+  given: string | undefined,
+  format?: string,
+): HttpServerOptions['postNotice'] {
+  if (given === undefined) return undefined;
+  const url = new URL(given);
+  // Without this parameter, Discord responds before it has saved the message.
+  if (format === 'discord') url.searchParams.set('wait', 'true');
   return async (notice, signal) => {
     try {
-      const status = await post(url, notice, signal);
-      return status >= 200 && status < 300
-        ? undefined
-        : `The webhook responded with status ${status}.`;
+      const { statusCode: status, headers } = await post(url, notice, signal);
+      if (status >= 200 && status < 300) return undefined;
+      const retryAfterMs = readRetryAfterMs(headers, Date.now());
+      return { error: `The webhook responded with status ${status}.`, retryAfterMs };
     } catch (error) {
       const { code = 'an unknown error' } = error as NodeJS.ErrnoException;
-      return code === 'ETIMEDOUT'
-        ? `The webhook did not respond within ${TIMEOUT_MS / 1000} seconds.`
-        : `The request to the webhook failed with ${code}.`;
+      return {
+        error:
+          code === 'ETIMEDOUT'
+            ? `The webhook did not respond within ${TIMEOUT_MS / 1000} seconds.`
+            : `The request to the webhook failed with ${code}.`,
+      };
     }
   };
 }
 
-/** Resolves to the status of the response, without reading its body. */
-async function post(url: string, json: object, signal: AbortSignal): Promise<number> {
+/** Resolves to the response, without reading its body. */
+async function post(url: URL, json: object, signal: AbortSignal): Promise<PlainResponse> {
   const { got } = await import('got');
   const request = got.stream.post(url, {
     json,
@@ -49,7 +59,7 @@ async function post(url: string, json: object, signal: AbortSignal): Promise<num
   request.on('error', () => undefined);
   try {
     const [response] = (await once(request, 'response')) as [PlainResponse];
-    return response.statusCode;
+    return response;
   } finally {
     request.destroy();
   }

@@ -200,3 +200,4 @@ export { problemCodesOf, restoredSchema } from '../calls/v1-endpoints.ts';
 export { decodeWorkerName } from '../http/worker-name.ts';
 export { asSentence, capitalize, withPeriod } from '../text/sentences.ts';
 export { codeOf } from '../errors/system-errors.ts';
+export { readRetryAfterMs } from '../http/retry-after.ts';

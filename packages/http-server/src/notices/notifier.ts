@@ -17,11 +17,18 @@ const GIVE_UP_MS = 3_600_000;
 const DAILY_REMINDER = 'This is the daily reminder of open problems.';
 const CATCH_UP = 'Earlier notices could not be delivered. This one covers the open problems.';
 
-/**
- * Posts a notice as JSON, once and within a few seconds. Resolves to a sentence that explains a
- * failure, or to `undefined` on success. Never rejects.
- */
-export type PostNotice = (notice: object, signal: AbortSignal) => Promise<string | undefined>;
+interface NoticeFailure {
+  /** A sentence that explains the failure. */
+  readonly error: string;
+  /** How long the webhook has asked the sender to wait. */
+  readonly retryAfterMs?: number | undefined;
+}
+
+/** Posts a notice as JSON, once and within a few seconds. Resolves to `undefined` on success. Never rejects. */
+export type PostNotice = (
+  notice: object,
+  signal: AbortSignal,
+) => Promise<NoticeFailure | undefined>;
 
 /**
  * Sends notices about problems, one request at a time. The checks for problems drive it, so it has
@@ -36,6 +43,8 @@ export class Notifier {
   #incidents = new Incidents();
   #term = 0;
   #sendAt = 0;
+  /** The log time at which the webhook's latest `Retry-After` ends. Not even a new problem is sent earlier. */
+  #allowedAt = 0;
   #retryMs = RETRY_MS_MIN;
   #isSending = false;
   /** Whether the webhook has missed a notice that is no longer retried. */
@@ -71,7 +80,7 @@ export class Notifier {
     const changes = this.#incidents.observe({ ...check, problems });
     if (this.#unsent.size === 0 && changes.length > 0) this.#sendAt = now + GROUP_MS;
     for (const change of changes) this.#unsent.set(change.id, { change, dueAt: now });
-    if (now < this.#sendAt || this.#isSending) return;
+    if (now < Math.max(this.#sendAt, this.#allowedAt) || this.#isSending) return;
     const reminder = this.#findReminder(now);
     if (this.#unsent.size > 0 || reminder !== undefined)
       void this.#send(this.#post, { term, now, problems }, reminder);
@@ -84,7 +93,7 @@ export class Notifier {
       const error = 'The node was started without --alert-url or RRMQ_ALERT_URL.';
       return { node, delivered: false, error };
     }
-    const error = await this.#post(buildTestNotice(this.#node), this.#stopped.signal);
+    const error = await this.#deliver(this.#post, buildTestNotice(this.#node));
     const now = group.logTime() ?? queue.time;
     webhook.record(error, now);
     // The user has seen this failure, so the next attempt is not urgent.
@@ -111,7 +120,10 @@ export class Notifier {
       ...open.filter(({ id }) => !this.#unsent.has(id)),
     ];
     this.#isSending = true;
-    const error = await post(buildNotice(this.#node, changes, problems.length, reminder), signal);
+    const error = await this.#deliver(
+      post,
+      buildNotice(this.#node, changes, problems.length, reminder),
+    );
     this.#isSending = false;
     if (signal.aborted || term !== this.#term) return;
     webhook.record(error, now);
@@ -131,6 +143,16 @@ export class Notifier {
       // The problem may have changed again during the request.
       if (this.#unsent.get(change.id)?.change === change) this.#unsent.delete(change.id);
     }
+  }
+
+  /** Resolves to the explanation of a failure. */
+  async #deliver(post: PostNotice, notice: object): Promise<string | undefined> {
+    const { group, queue } = this.#node;
+    const { error, retryAfterMs = 0 } = (await post(notice, this.#stopped.signal)) ?? {};
+    // The limit keeps a wrong header from silencing the notices for days.
+    const waitMs = Math.min(retryAfterMs, GIVE_UP_MS);
+    this.#allowedAt = waitMs === 0 ? 0 : (group.logTime() ?? queue.time) + waitMs;
+    return error;
   }
 
   #dropExpired(now: number): void {

@@ -1,6 +1,7 @@
 // Decides what a webhook's response means for its message.
 import { type IncomingHttpHeaders, STATUS_CODES } from 'node:http';
 import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import { readRetryAfterMs } from '@rrmq/contract/internal';
 import { isJson } from '../../message-content.ts';
 import { formatDuration } from '../../units.ts';
 import type { Outcome } from '../../worker.ts';
@@ -71,21 +72,7 @@ function redirectText(status: number, location: string | undefined, base: URL): 
   return `The redirect to ${protocol}//${host}${pathname} was not followed. Update the webhook URL.`;
 }
 
-/**
- * Parses `Retry-After`, which is a number of seconds or an HTTP date. A date is compared with the response's `Date`,
- * because the endpoint's clock can differ from ours. Returns `undefined` unless the header names a time in the future.
- */
 export function retryAfterMs(headers: IncomingHttpHeaders, nowMs: number): number | undefined {
-  const text = headers['retry-after'] ?? '';
-  const ms = /^\d+$/.test(text)
-    ? Number(text) * 1000
-    : (httpDateMs(text) ?? Number.NaN) - (httpDateMs(headers.date ?? '') ?? nowMs);
-  return ms > 0 ? Math.min(ms, RETRY_AFTER_MS_MAX) : undefined;
-}
-
-/** Parses the three date formats of RFC 9110. They are all in GMT, although the asctime format does not say so. */
-function httpDateMs(text: string): number | undefined {
-  if (!/^[A-Z][a-z]+,? .* \d\d:\d\d:\d\d (?:GMT|\d{4})$/.test(text)) return undefined;
-  const ms = Date.parse(text.endsWith('GMT') ? text : `${text} GMT`);
-  return Number.isNaN(ms) ? undefined : ms;
+  const ms = readRetryAfterMs(headers, nowMs);
+  return ms && Math.min(ms, RETRY_AFTER_MS_MAX);
 }
