@@ -98,6 +98,16 @@ export class MoveAudit {
     }
   }
 
+  /** Returns whether a job must run again to keep its key in order, because an earlier job of that key did. */
+  #followsRepeat(topic: string, { message: { key, sequence } }: PeekedMessage): boolean {
+    const isEarlier = ({ message }: Pick<Seen, 'message'>): boolean =>
+      key !== undefined && message.key === key && message.sequence < sequence;
+    return (
+      this.#before.some((each) => each.topic === topic && isEarlier(each) && each.deliveries > 0) ||
+      [...this.#deliveries.values()].some((each) => isEarlier(each) && each.deliveries > 1)
+    );
+  }
+
   /** Checks that only the latest delivery or an ack with `late` settles a message, and that an ack completes it only once. */
   #settled(
     { topic, late }: { readonly topic: string; readonly late?: true },
@@ -113,7 +123,7 @@ export class MoveAudit {
       isFinal && result && delivery
         ? now.view.message(topic, delivery.message.sequence)
         : undefined;
-    if (left !== undefined && left.state !== 'dead')
+    if (left !== undefined && left.state !== 'dead' && !this.#followsRepeat(topic, left))
       this.#fail(`${bodyOf(left)} survived a late ack`);
     if (delivery === undefined || result?.ok !== true || result.already) return;
     const [body, { action }] = [bodyOf(delivery), item];
