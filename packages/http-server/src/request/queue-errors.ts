@@ -113,7 +113,7 @@ const details = {
   'too-many-copies': (s) =>
     `This publish would send more than ${COPIES_MAX} copies to the subscribers of topic ${topicOf(s)} or give their patterns too much data to match, so nothing was published. Each KiB of attributes counts as an extra copy. Send fewer jobs per request, or smaller ones.`,
   'duplicate-of-dead-letter': (s) =>
-    `Nothing was published, because job ${messageOf(s)} has the same deduplication ID and is a dead letter. Running both jobs could repeat their work. Redrive that job, or delete it and publish again.`,
+    `The request was refused, because job ${messageOf(s)} has the same deduplication ID and is a dead letter. Running both jobs could repeat their work. Redrive that job, or delete it and publish again.`,
   'unknown-flow': ({ id = '' }) =>
     `Flow ${quote(id)} does not exist. Check the ID, which looks like "flow-12". A finished flow is deleted after its retentionMs.`,
   'lease-lost': (s) =>
