@@ -105,6 +105,26 @@ const readStats = async (topic: string) =>
   });
 });
 
+describe('the section on failures of the batches guide', () => {
+  it('fails only the jobs whose results were rejected', async () => {
+    await client.topics.create('emails', { maxFailures: 1 });
+    await client.topic('emails').publishMany([1, 2, 3, 4].map((body) => ({ body })));
+    const send = `async function sendEmail(n) { if (n === 2) throw new Error('No such mailbox'); }`;
+    await using worker = startProgram(
+      [send, ...readBlocks('batches.md', 'Handle failures')].join('\n'),
+    );
+    await until(
+      () => `3 jobs are acked: ${worker.output}`,
+      async () => (await readStats('emails'))?.acked === 3,
+    );
+    const { value: dead } = await client.topic('emails').peek({ state: 'dead' }).next();
+    expect(dead).toMatchObject({
+      body: 2,
+      history: [{ reason: expect.stringContaining('No such mailbox') }],
+    });
+  });
+});
+
 describe('the workers guide', () => {
   const [task = '', main = ''] = readBlocks('workers.md', 'Stop a handler that hangs');
 

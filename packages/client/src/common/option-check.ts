@@ -108,8 +108,7 @@ const ADVICE: readonly (readonly [names: string, option: string, advice: string]
     "To keep completed jobs, set the topic's retention. To give up on a job that waits too long, use ttlMs.",
   ],
   ['prio', 'priority', 'Use priority, from 0 to 9. Higher numbers run first.'],
-  ['batchSize', 'maxSize', 'Use maxSize.'],
-  ['batchSize', 'prefetch', 'A handler gets one job. For batches, call consumeBatch().'],
+  ['batch batchSize', 'maxSize', 'Use maxSize.'],
 ];
 
 const warned = new Set<string>();
@@ -196,6 +195,10 @@ export const describeType = (value: unknown): string =>
   typeof value === 'object'
     ? Object.prototype.toString.call(value).slice(8, -1).toLowerCase()
     : typeof value;
+
+/** Unlike `instanceof` alone, this also recognizes an error from another realm. */
+export const isError = (value: unknown): boolean =>
+  value instanceof Error || describeType(value) === 'error';
 
 /** Returns whether a value is an object with fields, unlike an instance of a built-in class such as `Array` or `Promise`. */
 export function isObject(value: unknown): value is object {

@@ -289,5 +289,6 @@ export const roundDelay = (ms: number): number =>
  */
 export function wholeNumber(name: string, value: number, max: number, min = 1): number {
   if (Number.isInteger(value) && value >= min && value <= max) return value;
-  throw new RangeError(`${name} must be an integer from ${min} to ${max}, but it is ${value}.`);
+  const given = typeof value === 'string' ? `the string ${JSON.stringify(value)}` : value;
+  throw new RangeError(`${name} must be an integer from ${min} to ${max}, but it is ${given}.`);
 }

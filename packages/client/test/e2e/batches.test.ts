@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
+import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { SpanStatusCode, context, propagation, trace } from '@opentelemetry/api';
 import * as tracing from '@opentelemetry/sdk-trace-node';
@@ -200,11 +201,55 @@ describe('each job of a batch', () => {
     void released?.release({ delayMs: HOUR_MS });
   };
   const broken = new Error('broken');
+  const partlyFailed = () => Promise.allSettled([Promise.resolve(), Promise.reject(broken)]);
+  const circular: unknown[] = [];
+  circular.push(circular);
 
   it.each<[string, () => unknown, string, number, string | undefined]>([
     ['returns a value', () => ['a', 'b'], 'completed', 0, undefined],
     ['throws', () => Promise.reject(broken), 'delayed', 1, 'broken'],
     ['returns an error', () => broken, 'delayed', 1, 'broken'],
+    ['returns a rejected result', partlyFailed, 'delayed', 1, 'job.nack()'],
+    [
+      'returns a rejection without an error',
+      () => Promise.allSettled([Promise.reject()]),
+      'delayed',
+      1,
+      'job.nack()',
+    ],
+    ['returns results in chunks', () => Promise.all([partlyFailed()]), 'delayed', 1, 'broken'],
+    [
+      'returns a caught error',
+      () => Promise.allSettled([Promise.resolve(broken)]),
+      'delayed',
+      1,
+      'broken',
+    ],
+    ['returns errors', () => [1, broken], 'delayed', 1, 'job.nack()'],
+    [
+      'returns errors of another realm',
+      (): unknown => runInNewContext('[new Error("far")]'),
+      'delayed',
+      1,
+      'far',
+    ],
+    ['returns Reject in an array', () => [new Reject('Bad.')], 'delayed', 1, 'job.nack()'],
+    ['returns Snooze in an array', () => [new Snooze(1)], 'delayed', 1, 'job.nack()'],
+    [
+      'returns fulfilled results',
+      () => Promise.allSettled([Promise.resolve(null)]),
+      'completed',
+      0,
+      undefined,
+    ],
+    [
+      'returns rows that resemble rejections',
+      () => [{ id: 1, status: 'rejected', reason: 'fraud' }, { status: 'rejected' }],
+      'completed',
+      0,
+      undefined,
+    ],
+    ['returns an array that contains itself', () => circular, 'completed', 0, undefined],
     ['throws Reject', () => Promise.reject(new Reject('Bad.')), 'delayed', 1, 'call job.reject()'],
     ['returns Reject', () => new Reject('Bad.'), 'delayed', 1, 'call job.reject()'],
     [
@@ -249,6 +294,27 @@ describe('each job of a batch', () => {
     const { 4: rest = 'no hook', 5: last = 'no hook', ...own } = hooks;
     expect(own).toEqual({ 0: 'own', 1: 'nacked', 2: 'rejected' });
     expect([rest, last]).toEqual([expect.stringContaining(told ?? 'no hook'), rest]);
+  });
+
+  it('completes if the handler returns the promises of other settlements', async () => {
+    record(await createTopic(numbers(5), NO_RETRIES), {}, (jobs) => [
+      jobs[0]?.nack(),
+      jobs[1]?.ack(),
+      jobs[2]?.reject(),
+    ]);
+    await queue.idle();
+    expect(await readStats()).toMatchObject({ acked: 3, delayed: 1, dead: 1 });
+  });
+
+  it('causes no report if the handler has settled it and returns its failure', async () => {
+    const onError = jest.fn();
+    record(await createTopic([0, 1], NO_RETRIES), { onError }, async (jobs) => {
+      await Promise.all(jobs.map((job) => job.nack()));
+      return partlyFailed();
+    });
+    await queue.idle();
+    await client.close();
+    expect(onError).not.toHaveBeenCalled();
   });
 
   it('reaches onError, but a failed batch causes only one warning', async () => {
@@ -683,7 +749,8 @@ describe('consumeBatch', () => {
   it.each<[unknown, string]>([
     [{ maxSize: 0 }, 'maxSize must be an integer from 1 to 1000'],
     [{ maxSize: 1001 }, 'maxSize must be an integer from 1 to 1000'],
-    [{ maxSize: '5' }, 'maxSize must be an integer'],
+    [{ maxSize: '5' }, 'but it is the string "5"'],
+    [{ batch: 5 }, 'Use maxSize'],
     [{ maxWaitMs: -1 }, 'maxWaitMs must be an integer from 0 to 3600000'],
     [{ maxWaitMs: Infinity }, 'maxWaitMs must be an integer'],
     [
@@ -699,6 +766,11 @@ describe('consumeBatch', () => {
   ])('refuses the options %j', (options, text) => {
     const topic = client.topic('jobs');
     expect(() => topic.consumeBatch(() => undefined, options as BatchOptions)).toThrow(text);
+  });
+
+  it.each(['batch', 'batchSize', 'maxSize', 'maxWaitMs'])('is named if consume gets %s', (name) => {
+    const start = () => client.topic('jobs').consume(() => undefined, { [name]: 5 });
+    expect(start).toThrow('call topic.consumeBatch()');
   });
 
   it('refuses a handler that is not a function', () => {

@@ -1,7 +1,7 @@
 import { type Binding, bindOnRead } from '../../common/bound-methods.ts';
 import { checkTarget, selectOptions, wrongCall } from '../../common/call-shapes.ts';
 import { invalidCall } from '../../common/error.ts';
-import { checkOptions, describeType, isObject, warnOnce } from '../../common/option-check.ts';
+import { checkOptions, isError, isObject, warnOnce } from '../../common/option-check.ts';
 import { OPTIONS } from '../../common/option-names.ts';
 import { type CallOptions, roundDelay } from '../../common/options.ts';
 import { describeFailure } from '../../handlers/failure-text.ts';
@@ -78,10 +78,6 @@ export interface DeliveryRecord {
   /** Sends a settlement. A suspended job is resumed first, which gives it a new lease token. `isRetry` first reopens a failed step. */
   settle(create: (token: string) => SettlementOf<never>, isRetry?: boolean): Promise<void>;
 }
-
-/** Unlike `instanceof` alone, this also recognizes an error from another realm. */
-const isError = (value: unknown): boolean =>
-  value instanceof Error || describeType(value) === 'error';
 
 /**
  * A message leased to this consumer. No other consumer receives the message until the lease expires.

@@ -3,14 +3,15 @@ import { asSentence, reasonOf } from '../../common/error.ts';
 import type { Validated, Validator } from '../../common/schema.ts';
 import { MessagingSpan, type ServerAttributes, isTracing } from '../../common/tracing.ts';
 import { Reject, UnfinishedWork, classNameOf, isSnooze } from '../../handlers/handler-errors.ts';
-import { findReturnedError } from '../../handlers/returned-values.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import { type JobRecord, isLeased } from '../jobs/job-record.ts';
+import { findBatchError } from './batch-results.ts';
 import type { Work } from './handler-run.ts';
 
 /**
  * Processes one or more jobs, and may be async. It may settle single jobs. The others complete if it
- * returns, and fail if it throws or returns an error. Any other returned value is not a result.
+ * returns. They fail if it throws, or if it returns an error or an array that contains an error or a
+ * rejected result. Any other returned value is not a result.
  */
 export type BatchHandler<Body, Result = unknown> = (jobs: Delivery<Body, Result>[]) => unknown;
 
@@ -45,7 +46,7 @@ export function createBatchRunner<Body>(
     // Several jobs belong to several traces, so none of their spans can be the active one.
     const span = held.length === 1 ? spans?.get(first) : undefined;
     try {
-      const returned = findReturnedError(await (span === undefined ? call() : span.run(call)));
+      const returned = findBatchError(await (span === undefined ? call() : span.run(call)), held);
       if (returned !== undefined) throw returned;
     } catch (thrown) {
       const error = held.length === 1 ? thrown : toSharedFailure(thrown);
