@@ -133,7 +133,8 @@ export interface BatchOptions<Body = unknown> extends Omit<
   readonly maxSize?: number | undefined;
   /**
    * How long the first job of a batch may wait in this worker for more jobs, in milliseconds (at most
-   * one hour). Default: 0, so a batch has the jobs that have already arrived.
+   * one hour). The batch starts sooner if one of its jobs would expire. Default: 0, so a batch has the
+   * jobs that have already arrived.
    */
   readonly maxWaitMs?: number | undefined;
   /** Maximum number of batches handled concurrently. Together, they may have 10,000 jobs. Default: 1. */

@@ -625,23 +625,73 @@ describe('a job that waits for its batch', () => {
     expect(await readStats()).toMatchObject({ acked: 3, failed: 0 });
   });
 
-  it('leaves it when its TTL ends', async () => {
-    const topic = await createTopic([0]);
-    await topic.publish(1, { ttlMs: 1000 });
-    const { batches } = record(topic, { maxWaitMs: 1500 });
+  it.each([{}, { concurrency: 5 }])('starts it before its TTL ends, with %o', async (limits) => {
+    const topic = await createTopic([0], limits);
+    const { batches } = record(topic, WAITING);
+    await leased(1);
+    await topic.publish(1, { ttlMs: 4000 });
     await until('a batch runs', () => batches[0]);
-    expect(batches).toEqual([[0]]);
+    expect(batches).toEqual([[0, 1]]);
   });
 
-  it('leaves it when its TTL ends on the clock of the queue', async () => {
+  it('starts it shortly before its TTL ends on the clock of the queue', async () => {
     const topic = await createTopic([0]);
     await topic.publish(1, { ttlMs: 300_000 });
     await topic.publish(2, { ttlMs: 900_000 });
     const { batches } = record(topic, { maxWaitMs: 600_000 });
     await leased(3);
+    await queue.advance(240_000);
+    expect(batches).toEqual([]);
+    await queue.advance(60_000);
+    expect(batches).toEqual([[0, 1, 2]]);
+  });
+
+  it('leaves the later jobs of its key time to start before their TTL ends', async () => {
+    const topic = await createTopic<number>([], { ttlMs: 60_000 });
+    await topic.publishMany(numbers(15).map((body) => ({ body, key: 'key' })));
+    const { batches } = record(topic, WAITING);
+    await queue.advance(60_000);
+    expect(batches.flat()).toEqual(numbers(15));
+  });
+
+  it('leaves it when its TTL ends behind a running batch', async () => {
+    const topic = await createTopic([0, 1]);
+    await topic.publishMany([{ body: 2, ttlMs: 3000 }, { body: 3 }]);
+    const { opened, open } = gate();
+    const { batches } = record(topic, { maxSize: 2, prefetch: 4 }, () => opened);
+    await leased(4);
+    await delay(3100);
+    open();
+    await queue.idle();
+    expect(batches).toEqual([[0, 1], [3]]);
+    expect(await readStats()).toMatchObject({ acked: 3, dead: 1 });
+  });
+
+  it.each([
+    ['replace', 4],
+    ['drop', 0],
+  ] as const)('starts on time although its duplicates %s', async (mode, body) => {
+    const topic = await createTopic<number>([]);
+    const { batches } = record(topic, { maxWaitMs: 600_000 });
+    for (const version of numbers(5)) {
+      expect(batches).toEqual([]);
+      const onDuplicate = mode === 'replace' ? mode : undefined;
+      await topic.publish(version, { dedupId: 'page', dedupUntil: 'started', onDuplicate });
+      await queue.advance(120_000);
+    }
+    expect(batches).toEqual([[body]]);
+  });
+
+  it('starts at once if the wait of a canceled job is over', async () => {
+    const topic = await createTopic<number>([]);
+    const { batches } = record(topic, { maxWaitMs: 600_000 });
+    const { id } = await topic.publish(0);
+    await leased(1);
+    await topic.cancel(id);
     await queue.advance(600_000);
-    expect(batches).toEqual([[0, 2]]);
-    expect(await readStats()).toMatchObject({ acked: 2, dead: 1, delivered: 3 });
+    await topic.publish(1);
+    await until('a batch runs', () => batches[0]);
+    expect(batches).toEqual([[1]]);
   });
 
   it.each(['stop', 'pause'] as const)('is released at once by %s', async (method) => {

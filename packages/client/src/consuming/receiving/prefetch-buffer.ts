@@ -2,7 +2,7 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { Fifo } from '../../common/fifo.ts';
 import { performance } from '../../platform/timers.ts';
 import type { Clock } from '../clock.ts';
-import { type Batch, type JobRecord, isBatch } from '../jobs/job-record.ts';
+import { type Batch, type JobRecord, isBatch, isLeased } from '../jobs/job-record.ts';
 import type { LeaseExtender } from '../leases/lease-extender.ts';
 import { WAITING_MS_MAX } from './prefetch-size.ts';
 
@@ -86,7 +86,7 @@ export class PrefetchBuffer<Body> {
         return undefined;
       }
       this.#shift(record);
-      if (!this.hasEnded(record, nowMs)) return [record.leaveBuffer()];
+      if (!this.#hasEnded(record, nowMs)) return [record.leaveBuffer()];
       this.#discard(record);
     }
     return undefined;
@@ -107,10 +107,12 @@ export class PrefetchBuffer<Body> {
     return isBatch(batch) ? batch : undefined;
   }
 
-  /** Returns whether a message has lost its lease or has expired. */
-  hasEnded({ lease, expiresAt }: JobRecord, nowMs: number): boolean {
-    if (lease === undefined) return true;
-    return expiresAt !== undefined && Date.parse(expiresAt) <= this.#readLeaderTime(nowMs);
+  /** Returns the time until a message expires, or `Infinity` if it has no TTL. */
+  countTtlMs({ expiresAt }: JobRecord, nowMs: number): number {
+    if (expiresAt === undefined) return Infinity;
+    const { wallMs, atMs } = this.#leaderTime;
+    const passedMs = nowMs - atMs + this.#options.clock.countSkippedMs(atMs);
+    return Date.parse(expiresAt) - wallMs - passedMs;
   }
 
   /** Removes the messages that have ended, wherever they are. */
@@ -119,7 +121,7 @@ export class PrefetchBuffer<Body> {
     const records = this.#waiting.cut(this.size);
     this.bytes = 0;
     for (const [index, record] of records.entries()) {
-      if (this.hasEnded(record, nowMs)) this.#discard(record);
+      if (this.#hasEnded(record, nowMs)) this.#discard(record);
       else this.push(record, arrivals[index] ?? nowMs);
     }
   }
@@ -132,9 +134,8 @@ export class PrefetchBuffer<Body> {
     this.#options.release(records);
   }
 
-  #readLeaderTime(nowMs: number): number {
-    const { wallMs, atMs } = this.#leaderTime;
-    return wallMs + (nowMs - atMs) + this.#options.clock.countSkippedMs(atMs);
+  #hasEnded(record: JobRecord, nowMs: number): boolean {
+    return !isLeased(record) || this.countTtlMs(record, nowMs) <= 0;
   }
 
   #isStale({ lease }: JobRecord, nowMs: number): boolean {

@@ -218,14 +218,15 @@ export class Prefetcher<Body> {
     this.#announcing++;
     await Promise.all(announced.map((record) => this.#announceJob(record)));
     this.#announcing--;
-    if (this.isOpen) return records.filter(isLeased);
-    for (const record of records) this.leases.release(record);
-    return [];
+    if (!this.isOpen) for (const record of records) this.leases.release(record);
+    const starting = records.filter(isLeased);
+    if (starting.length === 0) this.#collector?.continueWait();
+    return starting;
   }
 
   /** Releases the buffered messages of a consumer that has paused. Resolves when the requests in flight have ended. */
   async flush(): Promise<void> {
-    this.#collector?.endWait();
+    this.#collector?.cancelAlarm();
     this.#buffer.releaseLast(this.#buffer.size);
     await Promise.all(this.#receives.values());
   }
@@ -280,7 +281,7 @@ export class Prefetcher<Body> {
     this.leases.blockedAcks.close();
     if (this.#collector !== undefined) {
       // On a topic with limits, a partial batch starts now.
-      this.#collector.endWait();
+      this.#collector.cancelAlarm();
       this.#options.onChange();
     }
     await Promise.all(this.#receives.values());
