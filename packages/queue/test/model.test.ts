@@ -31,6 +31,7 @@ import { someRetriedHistories, someRetriedSteps } from './support/some-step-retr
 import { someSteps } from './support/some-steps.ts';
 import { someStrictSteps } from './support/some-strict-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
+import { someTenantSteps } from './support/some-tenants.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
 import {
   RAISE,
@@ -176,6 +177,13 @@ describe('the machine', () => {
       someCompetingRequests.map((steps) => [RAISE, ...steps]),
     ],
     ['any history with recovered jobs', someRecoveries.map((steps) => [RAISE, ...steps])],
+    [
+      'any history with paused keys and resumes under a rate',
+      fc.oneof(
+        someTenantSteps.map((steps) => [RAISE, ...steps]),
+        withSmallBudget(someTenantSteps),
+      ),
+    ],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

@@ -56,6 +56,7 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   'unknown-step': 5475664656728945,
   'results-too-large': 3970398237885614,
   'keyed-backlog': 3599324073531427,
+  'too-many-paused-keys': 6140931873044592,
   'duplicate-of-dead-letter': 8863893508699070,
 };
 

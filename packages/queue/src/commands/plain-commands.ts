@@ -8,6 +8,7 @@ import { CommandTable } from './definition.ts';
 import { DELETE_TOPIC } from './delete-topic.ts';
 import { CANCEL_FLOW, PUBLISH_FLOW } from './flows.ts';
 import { CANCEL_MOVE, START_MOVE } from './moves.ts';
+import { PAUSE_KEY } from './pause-key.ts';
 import { PAUSE_TOPIC } from './pause-topic.ts';
 import { POP } from './pop.ts';
 import { PUBLISH } from './publish.ts';
@@ -41,6 +42,7 @@ export const PLAIN_DEFINITIONS = [
   UPDATE_TOPIC,
   DELETE_TOPIC,
   PAUSE_TOPIC,
+  PAUSE_KEY,
   PUBLISH,
   POP,
   RECEIVE,

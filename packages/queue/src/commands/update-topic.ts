@@ -73,6 +73,7 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   if (state.counting && topic.jobs?.hasSteps && maxBytesOf(settings) < maxBytesOf(topic.settings))
     topic.jobData = { ...(topic.jobData ?? NO_JOB_DATA), limitsEarlier: true };
   topic.settings = settings;
+  topic.recentLimit.forget();
   state.dirty.touched(topic);
   if (hasJobSettings(settings)) ensureJobCounters(topic);
   state.retentionTimers.update(topic);

@@ -15,6 +15,7 @@ import type { DelayedRow } from '../state/timers.ts';
 import { type Topic, hasKeyedReady, liveCount } from '../state/topics/topic.ts';
 import type {
   BlockedKey,
+  LimitKind,
   LongestWait,
   ObstaclesView,
   RefusingSubscriber,
@@ -46,11 +47,20 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
       const moment = { at: Math.max(now, state.at), version: state.version };
       return inTopic(name, (topic) => deliverableIn(topic, moment) <= 0) ?? false;
     },
+    isKeyOfLeasePaused(name, sequence) {
+      const topic = state.topics.get(name);
+      const key = topic?.leases.get(sequence)?.meta.key;
+      return key !== undefined && topic?.pausedKeys.find(key) !== undefined;
+    },
     heldByKeys: (name) => inTopic(name, ({ ready }) => ready.keys.counts.blockedCount) ?? 0,
     hasKeyedReady: (name) => inTopic(name, hasKeyedReady) ?? false,
     keyPriority: (name, key) => inTopic(name, ({ ready }) => ready.keys.find(key)?.priority),
-    blockedKey: (name, key) =>
-      inTopic(name, (topic) => describeKey(topic, key ?? findLargestBlockedKey(topic))),
+    recentLimit: (name, now) =>
+      inTopic(name, ({ recentLimit, ready }) => readable(recentLimit).read(now, ready.count)),
+    blockedKey: (name, key, recent) =>
+      inTopic(name, (topic) =>
+        describeKey(topic, key ?? findLargestBlockedKey(topic, recent), recent),
+      ),
     retrying: (name) => inTopic(name, (topic) => sampleRetries(topic)[0]),
     failures: (name) => inTopic(name, ({ attemptCounts }) => readable(attemptCounts).read()),
     failedSteps: (name) =>
@@ -96,7 +106,10 @@ function findLongestWait(topic: Topic): LongestWait | undefined {
   return { ...oldest, key: keyAt(topic, sequence), needsWorker: needsWorker(topic, sequence) };
 }
 
-function findLargestBlockedKey(topic: Topic): string | undefined {
+const isPerKey = (limit: LimitKind | undefined): boolean =>
+  limit === 'key-concurrency' || limit === 'key-rate';
+
+function findLargestBlockedKey(topic: Topic, recent: LimitKind | undefined): string | undefined {
   const { live, leases, ready, lastSequence } = topic;
   const averageBytes = ready.bytes / Math.max(ready.count, 1);
   const size = Math.min(Math.ceil(KEY_SAMPLE_BYTES / averageBytes), SAMPLE_SIZE);
@@ -110,20 +123,39 @@ function findLargestBlockedKey(topic: Topic): string | undefined {
     ...sampleRetries(topic).slice(0, size),
   ];
   let largest: { readonly key?: string; readonly count: number } = { count: 0 };
-  for (const key of new Set(sequences.flatMap((sequence) => keyAt(topic, sequence) ?? []))) {
+  const keys = sequences.flatMap((sequence) => keyAt(topic, sequence) ?? []);
+  const paused = topic.pausedKeys.list?.slice(0, SAMPLE_SIZE).map(({ key }) => key) ?? [];
+  for (const key of new Set([...keys, ...paused])) {
     const { blocked = false, count = 0 } = ready.keys.find(key) ?? {};
-    if (blocked && count > largest.count) largest = { key, count };
+    if ((blocked || isPerKey(recent)) && count > largest.count) largest = { key, count };
   }
   return largest.key;
 }
 
-function describeKey(topic: Topic, key: string | undefined): BlockedKey | undefined {
+function describeKey(
+  topic: Topic,
+  key: string | undefined,
+  recent: LimitKind | undefined,
+): BlockedKey | undefined {
   const { ready, leases, settings } = topic;
   const record = key === undefined ? undefined : ready.keys.find(key);
-  if (key === undefined || record?.blocked !== true) return undefined;
+  if (key === undefined || record === undefined) return undefined;
   const limits = limitsOfKey(settings.keys, key);
   const hasException = settings.keys?.exceptions.some((each) => each.key === key) ?? false;
   const fields = { key, ready: record.count, limits, hasException };
+  if (topic.pausedKeys.find(key) !== undefined)
+    return { ...fields, by: 'pause', holder: undefined };
+  if (!record.blocked) {
+    const isByRate = recent === 'key-rate' && limits.rate !== null;
+    const by = isByRate || limits.concurrency === null ? 'rate' : 'concurrency';
+    // A key whose messages can all start now is not held back.
+    const isHeld =
+      record.count >
+      (by === 'rate'
+        ? (limits.rate?.burst ?? Infinity)
+        : (limits.concurrency ?? 0) - record.holders);
+    return isPerKey(recent) && isHeld ? { ...fields, by, holder: undefined } : undefined;
+  }
   if (awaitsHold(record)) {
     const oldest = record.holds?.jobs.find(({ holdsAs }) => holdsAs !== undefined);
     return { ...fields, by: 'hold', holder: oldest?.sequence };

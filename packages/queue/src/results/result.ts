@@ -311,6 +311,8 @@ export type QueueRefusal =
   | 'version-mismatch'
   /** `keys.byPriority` cannot change while the topic has ready messages with a key. */
   | 'keyed-backlog'
+  /** The topic already has `PAUSED_KEYS_MAX` keys that are paused without an end. */
+  | 'too-many-paused-keys'
   /** The topic is paused for publishing or for receiving. */
   | 'paused'
   /** The messages would exceed the topic's capacity. Without `deferredEviction`, older messages may have been evicted nonetheless. */

@@ -143,6 +143,7 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'unknown-step': 69,
   'results-too-large': 72,
   'keyed-backlog': 81,
+  'too-many-paused-keys': 95,
   'duplicate-of-dead-letter': 90,
 };
 

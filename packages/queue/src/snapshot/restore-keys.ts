@@ -1,7 +1,9 @@
+import { has } from '@rrmq/contract/features';
 import type { Sliced } from '../lifecycle/slices.ts';
 import type { MessageMeta } from '../message/message.ts';
 import { type TrackedJob, awaitsHold } from '../state/keys/key-holds.ts';
 import {
+  type KeyRecord,
   type KeyRow,
   type KeyedEntry,
   type TurnEntry,
@@ -9,8 +11,8 @@ import {
 } from '../state/keys/key-rows.ts';
 import type { KeyRate } from '../state/limits/key-rates.ts';
 import type { StoreRecord } from '../state/persistence/records.ts';
-import type { RestoredTopic } from '../state/queue-state.ts';
-import { type DueItems, DueKind } from '../state/timers.ts';
+import type { QueueState, RestoredTopic } from '../state/queue-state.ts';
+import { DueKind } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { type Topic, stateOf } from '../state/topics/topic.ts';
 import { type ParsedKey, parseKey } from '../store/keys.ts';
@@ -21,11 +23,11 @@ import { Balance, type RestoreLedger } from './restore-ledger.ts';
 /** Checks and restores the records of message keys. There is one method per row kind. See `restoreRecords`. */
 export class KeyRestorer {
   readonly #ledger: RestoreLedger;
-  readonly #due: DueItems;
+  readonly #state: QueueState;
 
-  constructor(ledger: RestoreLedger, due: DueItems) {
+  constructor(ledger: RestoreLedger, state: QueueState) {
     this.#ledger = ledger;
-    this.#due = due;
+    this.#state = state;
   }
 
   /**
@@ -50,6 +52,8 @@ export class KeyRestorer {
     const { slot, ready } = topic;
     ensure(key.ends.entries.length === 0, PACKED_ROW);
     const blocker = ready.keys.find(name);
+    const isPaused = topic.pausedKeys.find(name) !== undefined;
+    ensure(key.blocked || !isPaused, 'a key is paused but not blocked');
     ensure(key.keyNumber <= backupKeyNumbers(record), 'a key number is out of range');
     ensure(key.holders === (blocker?.holders ?? 0), 'a key has the wrong number of holders');
     this.#ledger.section.count += key.count - 1;
@@ -58,21 +62,27 @@ export class KeyRestorer {
       this.#ledger.addToBalance(slot, Balance.blockedBytes, key.bytes);
       this.#ledger.section.bytes += key.count;
     }
-    // A blocked key with no blocking message or hold must have hit its rate limit. Without a rate limit row, the key would
+    // A blocked key with no blocking message, hold or pause must have hit its rate limit. Without a rate limit row, the key would
     // never unblock, so expect that row.
     if (key.holders > 0) this.#ledger.expect(-1);
-    else if (key.blocked && !awaitsHold(key)) this.#ledger.expect(1);
+    else if (awaitsRate(topic, name, key)) this.#ledger.expect(1);
     const { keyNumber } = key.count === 0 ? (blocker ?? key) : key;
     ready.keys.restore(name, { ...key, keyNumber });
   }
 
-  keyRate({ slot, ready }: Topic, name: string, { waits, dueAt, sequence }: KeyRate): void {
+  keyRate(topic: Topic, name: string, { waits, dueAt, sequence }: KeyRate): void {
+    const { slot, ready, jobs } = topic;
     const key = ready.keys.find(name);
-    ensure(!waits || key?.blocked !== false, 'a key has reached its rate limit but is not blocked');
-    if (waits && key?.holders === 0 && !awaitsHold(key)) this.#ledger.expect(-1);
+    // The row that marks a free resume arrives later. A false claim costs only one extra delivery.
+    const mayResume = jobs?.hasSteps === true && has(this.#state, 'freeResumes');
+    ensure(
+      !waits || key?.blocked !== false || mayResume,
+      'a key has reached its rate limit but is not blocked',
+    );
+    if (waits && key !== undefined && awaitsRate(topic, name, key)) this.#ledger.expect(-1);
     const item = { at: dueAt, slot, sequence, kind: DueKind.keyRate };
-    ensure(!this.#due.has(item), 'two key rates refer to the same message');
-    this.#due.add(item, name);
+    ensure(!this.#state.due.has(item), 'two key rates refer to the same message');
+    this.#state.due.add(item, name);
   }
 
   keyed(topic: Topic, { number, sequence }: ParsedKey, page: readonly KeyedEntry[]): void {
@@ -96,6 +106,10 @@ export class KeyRestorer {
     ensure(key?.turn === number && key.priority === priority, 'a turn does not match its key');
   }
 }
+
+/** Returns whether only its rate limit can explain why a key is blocked. */
+const awaitsRate = ({ pausedKeys }: Topic, name: string, key: Readonly<KeyRecord>): boolean =>
+  key.blocked && key.holders === 0 && !awaitsHold(key) && pausedKeys.find(name) === undefined;
 
 /** Checks the messages that the row of a key lists. One row can list a thousand. */
 export function* checkHolders(

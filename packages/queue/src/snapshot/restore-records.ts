@@ -79,7 +79,7 @@ class RecordRestorer {
     this.#state = state;
     this.#restore = restore;
     this.#ledger = new RestoreLedger(state.rows, restore);
-    this.#keys = new KeyRestorer(this.#ledger, state.due);
+    this.#keys = new KeyRestorer(this.#ledger, state);
     this.#jobs = new JobRestorer(state, this.#ledger, restore);
   }
 
@@ -427,6 +427,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
         messagesFeature(value.map(({ message }) => message)),
       );
     case 'attempt':
+      if (value.resumesFree) return 'freeResumes';
       if (isDroppedResult(value.ack?.result)) return 'droppedResults';
       if (value.revokedThrough !== undefined) return 'uniqueJobs';
       if (value.ownFlow !== undefined) return 'durableSteps';

@@ -7,6 +7,7 @@ import { deadRemovalTime, enforceDeadRetention } from './dead-letters.ts';
 import { endTtl } from './expiry.ts';
 import { runFlowTasks } from './flows.ts';
 import { countEarlierFlows } from './job-data.ts';
+import { endKeyPauses } from './key-pauses.ts';
 import { reviewKey, stepOfReview } from './key-review.ts';
 import { saveFirstDelivery, saveStart } from './lease-starts.ts';
 import { type ModelMessage, isDead, leaseEnd } from './model-message.ts';
@@ -44,6 +45,7 @@ export function advance(state: ReferenceState): QueueResult {
       stepOfRedrive(state, topic);
     if (hasBudget(state)) stepOfMove(state, topic);
     if (hasBudget(state)) spent.steps += stepOfReview(topic, at, stepsLeft(state));
+    endKeyPauses(state, topic);
   }
   countEarlierFlows(state);
   return { ok: true, kind: 'advanced', steps: spent.steps };
@@ -74,6 +76,9 @@ export function nextDue(state: ReferenceState): number | undefined {
     ...[...leases(state), ...dueItems(state), ...requests(state)].map(({ at }) => at),
     ...ongoing.flatMap((each) => each?.nextAt ?? []),
     ...state.evicting.values(),
+    ...state.topics
+      .flatMap(({ pausedKeys }) => Array.from(pausedKeys.values(), ({ end }) => end))
+      .filter((at) => at < Infinity),
     ...state.flowTasks.map(({ at }) => at),
     ...state.topics
       .flatMap((topic) => [removalTime(state, topic), deadRemovalTime(topic)])

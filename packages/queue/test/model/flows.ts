@@ -280,6 +280,14 @@ export function wake(state: ReferenceState, own: ModelStep): void {
   if (job?.isSuspended !== true) return;
   job.isSuspended = false;
   cancelTask(state, 'wake', own);
+  const { keys } = own.topic.settings;
+  const hasRates = Boolean(keys?.rate) || keys?.exceptions.some(({ rate }) => rate) === true;
+  const mayRetry = job.calls.some(({ durable }) =>
+    ['retrying', 'due', 'running'].includes(durable.phase),
+  );
+  const hasRun = own.held.status.state === 'waiting' && own.held.deliveries > 0;
+  if (has(state, 'freeResumes') && hasRates && hasRun && !mayRetry)
+    own.topic.freeResumes.add(own.held);
   endWait(state, own);
 }
 

@@ -99,7 +99,7 @@ export function grant(
 ): void {
   const { at, gaps } = state;
   topic.use(at, 1);
-  topic.useKey(held.message.key, at, held.message.sequence);
+  topic.useKeyOf(held, at);
   topic.serve(held);
   held.deliveries += 1;
   held.startedAt = undefined;
@@ -122,9 +122,9 @@ export function pop(state: ReferenceState, topic: ReferenceTopic): QueueResult {
   const left = { messages: MESSAGES_PER_COMMAND_MAX, bytes: RECEIVE_BYTES_MAX };
   const held = firstAlive(state, topic, left);
   if (held === undefined) return refused('no-message');
-  const { key, sequence } = held.message;
+  const { key } = held.message;
   topic.use(at, 1);
-  topic.useKey(key, at, sequence);
+  topic.useKeyOf(held, at);
   topic.serve(held);
   held.deliveries += 1;
   complete(state, topic, held, { startedAt: at, worker: undefined, result: undefined });

@@ -48,6 +48,7 @@ import {
   runFlowTasks,
 } from './flows.ts';
 import { describeJobData, startCounting } from './job-data.ts';
+import { pauseKey, resumeKey } from './key-pauses.ts';
 import { stepOfReview } from './key-review.ts';
 import { cancelMove, redriveParked, startMove } from './moving.ts';
 import { publish } from './publishing.ts';
@@ -172,7 +173,19 @@ export class ReferenceModel {
     const found = this.#find(topic);
     if (found === undefined) return undefined;
     const { name, number, version, settings, paused } = found;
-    return { name, number, version, settings, paused };
+    const keys = Array.from(found.pausedKeys, ([key, { since, end }]) => ({
+      key,
+      since,
+      until: end === Infinity ? undefined : end,
+    }));
+    return {
+      name,
+      number,
+      version,
+      settings,
+      paused,
+      ...(keys.length > 0 && { pausedKeys: keys }),
+    };
   }
 
   /** Returns the publish time of the oldest ready, leased or delayed message. */
@@ -268,6 +281,10 @@ export class ReferenceModel {
       case 'pause-topic':
         if (command.receiving !== undefined) releaseTimers(state, [topic]);
         return pause(topic, command);
+      case 'pause-key':
+        if (!command.paused) resumeKey(topic, command.key);
+        else if (!pauseKey(state, topic, command.key)) return refused('too-many-paused-keys');
+        return { ok: true, kind: 'topic-paused', topicNumber: topic.number };
       case 'publish':
         return publish(state, topic, command);
       case 'pop':

@@ -9,6 +9,7 @@ import type { Settled } from '../../src/results/result.ts';
 import { charge, deadLetter, expire, mayCopyMessage, mustStop } from './budget.ts';
 import { complete } from './completing.ts';
 import { hasBegun } from './expiry.ts';
+import { pauseKey } from './key-pauses.ts';
 import { reviewInUse } from './key-review.ts';
 import {
   type HeldInTopic,
@@ -236,9 +237,13 @@ function end(
       completeOrDefer(state, target, { startedAt, worker, result: text });
       break;
     }
-    case 'release':
-      requeue(state, target, retryStatus(state, target, settlement.delayMs ?? 0));
+    case 'release': {
+      const [{ key }, { delayMs = 0, pausesKey }] = [held.message, settlement];
+      const isPaused =
+        pausesKey && key && delayMs > 0 && pauseKey(state, target.topic, key, at + delayMs);
+      requeue(state, target, retryStatus(state, target, isPaused ? 0 : delayMs));
       break;
+    }
     case 'reject':
       note(held, { at, kind: 'rejected', reason: settlement.reason ?? '' });
       deadLetterOrDefer(state, target);

@@ -96,6 +96,10 @@ export class ReferenceTopic {
   settings: TopicSettings;
   version = 1;
   paused: TopicView['paused'] = { publishing: false, receiving: false };
+  /** The paused keys, oldest first. The `end` of an operator's pause is infinite. */
+  pausedKeys = new Map<string, { readonly since: number; readonly end: number }>();
+  /** The messages whose next delivery a key's rate limit ignores. */
+  readonly freeResumes = new Set<ModelMessage | undefined>();
   held: ModelMessage[] = [];
   /** The retained messages in the order of their completion. */
   completed: CompletedMessage[] = [];
@@ -224,6 +228,7 @@ export class ReferenceTopic {
   /** Returns whether a message can block or unblock its key without counting toward the key's concurrency. */
   #affectsNext({ message: { key }, status }: ModelMessage): boolean {
     if (this.batchKeys.has(key)) return true;
+    if (status.state === 'ready' && this.keyUses.get(key ?? '')?.waits === true) return true;
     return status.state === 'ready' && this.heldKeys.tracked(key).length > 0;
   }
 
@@ -246,7 +251,9 @@ export class ReferenceTopic {
     const holders = this.holders(key).filter((sequence) => sequence < before).length;
     const isAtConcurrency = holders >= (limitsOf(this.settings, key).concurrency ?? Infinity);
     const awaitsHold = next !== undefined && this.heldKeys.next(next) === undefined;
-    if (isAtConcurrency || awaitsHold || this.keyUses.get(key)?.waits === true)
+    const awaitsRate =
+      this.keyUses.get(key)?.waits === true && !this.freeResumes.has(this.heldKeys.next(next));
+    if (isAtConcurrency || awaitsHold || awaitsRate || this.pausedKeys.has(key))
       this.#blocked.add(key);
     else this.#blocked.delete(key);
     this.#giveTurns();
@@ -282,6 +289,11 @@ export class ReferenceTopic {
     this.used = rate && usedNow(this.used, rate, at);
     if (rate && this.used && deliveries > 0)
       this.used = usedOnce(this.used, rate, this.#cluster.version);
+  }
+
+  /** Counts a delivery toward the rate limit of its key, unless it is a free resume. */
+  useKeyOf(held: ModelMessage, at: number): void {
+    if (!this.freeResumes.delete(held)) this.useKey(held.message.key, at, held.message.sequence);
   }
 
   /** Updates a key's rate limit usage. `delivered` is the sequence of the message being delivered, if any. */

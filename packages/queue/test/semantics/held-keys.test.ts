@@ -106,12 +106,12 @@ describeRules('a key with holdWhileWaiting', (start) => {
     expect(drain(t)).toEqual(['a+b', 'c', 'other', 'third']);
   });
 
-  it('applies its rate limit to children', async () => {
+  it('applies its rate limit to children, but not to the resume of their parent', async () => {
     const t = await leased(holding({ rate: { limit: 1, periodMs: 1000, burst: 1 } }));
     t.record('job', [child('a')], SUSPEND);
     expect(drain(t)).toEqual([]);
     t.pass(1000).advance();
-    expect(drain(t)).toEqual(['a']);
+    expect(drain(t)).toEqual(['a', 'job']);
   });
 
   it.each<[string, (t: Script) => unknown]>([

@@ -1,5 +1,4 @@
 import { expect, it } from '@jest/globals';
-import { defaultKeySettings } from '@rrmq/queue/internal';
 import { type Script, type Settings, describeRules } from '../support/script.ts';
 import { APPROVAL, JOB, SUSPEND, signal, step, withLeasedJob } from '../support/step-updates.ts';
 
@@ -81,9 +80,9 @@ describeRules('a suspended job', (start) => {
     ['its topic is busy', { concurrency: 1 }, (t) => [t.publish('next'), t.receive()]],
     ['its topic is at its rate limit', { rate: HOURLY }, () => undefined],
     [
-      'its key is at its rate limit',
-      { keys: { ...defaultKeySettings, rate: HOURLY } },
-      () => undefined,
+      'its key is paused',
+      {},
+      (t) => t.run({ kind: 'pause-key', topic: 't', key: 'k', paused: true }),
     ],
     ['its topic is paused', {}, (t) => t.run({ kind: 'pause-topic', topic: 't', receiving: true })],
     [

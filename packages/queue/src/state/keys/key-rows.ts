@@ -40,7 +40,7 @@ export interface KeyRecord {
   batch: readonly number[] | undefined;
   /** The jobs that hold the key and their descendants, if there are any. */
   holds: KeyHolds | undefined;
-  /** Whether the key has reached its concurrency limit or rate limit, or its holds admit none of its ready messages. */
+  /** Whether the key is paused, has reached its concurrency limit or rate limit, or its holds admit none of its ready messages. */
   blocked: boolean;
   /** The key's position in the round-robin order of its priority, or 0 if the key has nothing to deliver or is blocked. */
   turn: number;

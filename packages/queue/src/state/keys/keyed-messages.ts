@@ -35,6 +35,9 @@ export interface KeysOrigin {
   readonly keyCache: KeyCache;
   /** Returns whether a key is blocked. `holders` is the number of messages that count toward the key's concurrency. */
   readonly blocks: (key: string, holders: number) => boolean;
+  readonly isAtRate: (key: string) => boolean;
+  /** Returns whether the rate limit of its key ignores the next delivery of a message. */
+  readonly isFree: (sequence: number) => boolean;
   /** Returns whether the topic has `keys.byPriority`, which changes only while no key has a ready message. */
   readonly isByPriority: () => boolean;
 }
@@ -53,6 +56,8 @@ export class KeyedMessages {
   readonly #cache: KeyCache;
   readonly #nextTurn: () => number;
   readonly #blocks: KeysOrigin['blocks'];
+  readonly #isAtRate: KeysOrigin['isAtRate'];
+  readonly #isFree: KeysOrigin['isFree'];
   readonly #isByPriority: () => boolean;
   readonly #counts: KeyCounts;
 
@@ -63,6 +68,8 @@ export class KeyedMessages {
     this.#isByPriority = isByPriority;
     this.#cache = keyCache;
     this.#blocks = blocks;
+    this.#isAtRate = origin.isAtRate;
+    this.#isFree = origin.isFree;
     this.#nextTurn = nextTurn;
     this.#counts = { ...record };
   }
@@ -157,7 +164,7 @@ export class KeyedMessages {
   remove(name: string, message: MessageMeta): void {
     const key = this.#existing(name);
     this.#removeFrom(key, message);
-    if (key.batch ?? key.holds) this.#updateBlocked(key);
+    if (this.#dependsOnNext(key)) this.#updateBlocked(key);
     this.#settle(key);
   }
 
@@ -242,7 +249,7 @@ export class KeyedMessages {
     this.#finishHoldChange(key);
   }
 
-  /** Blocks or unblocks a key after its limits or its rate usage have changed. */
+  /** Blocks or unblocks a key after its limits, its rate usage or its pause have changed. */
   review(name: string): void {
     const known = this.#table.find(name);
     if (known === undefined || known.blocked === this.#isBlocked(known)) return;
@@ -265,7 +272,7 @@ export class KeyedMessages {
     else this.#countHistory(key, message);
     this.#count(key, 1, message.bytes);
     key.holds?.update(message.number, { isReady: true });
-    if (key.batch ?? key.holds) this.#updateBlocked(key);
+    if (this.#dependsOnNext(key)) this.#updateBlocked(key);
     this.#settle(key);
   }
 
@@ -316,7 +323,13 @@ export class KeyedMessages {
 
   #isBlocked(key: KeyQueue): boolean {
     const blockers = this.#isByPriority() ? key.holders : countBlockers(key);
-    return this.#blocks(key.name, blockers) || awaitsHold(key);
+    if (this.#blocks(key.name, blockers) || awaitsHold(key)) return true;
+    return this.#isAtRate(key.name) && (key.count === 0 || !this.#isFree(findNext(key)));
+  }
+
+  /** Returns whether a change of a key's ready messages can block or unblock the key. */
+  #dependsOnNext({ name, batch, holds }: KeyQueue): boolean {
+    return (batch ?? holds) !== undefined || this.#isAtRate(name);
   }
 
   #updateBlocked(key: KeyQueue): void {

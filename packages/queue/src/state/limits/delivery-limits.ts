@@ -13,7 +13,10 @@ import {
   defaultKeySettings,
   limitsOfKey,
 } from '../../settings/limit-settings.ts';
+import type { Attempts } from '../jobs/attempts.ts';
+import type { JobsOwner } from '../jobs/topic-jobs.ts';
 import { type DueItem, type DueItems, DueKind } from '../timers.ts';
+import type { KeyPauses } from './key-pauses.ts';
 import type { KeyRate, KeyRates } from './key-rates.ts';
 import {
   type Bucket,
@@ -26,8 +29,7 @@ import {
 } from './rate.ts';
 
 /** The part of a topic that the rules use. */
-interface LimitedTopic {
-  readonly slot: number;
+interface LimitedTopic extends JobsOwner {
   readonly settings: {
     readonly limits: { readonly maxInFlight: number };
     readonly concurrency?: number | undefined;
@@ -36,6 +38,7 @@ interface LimitedTopic {
   };
   limiting: Limiting | undefined;
   readonly keyRates: KeyRates;
+  readonly pausedKeys: KeyPauses;
   readonly leases: { readonly size: number };
 }
 
@@ -47,6 +50,7 @@ export interface Moment {
 
 /** The part of the queue's state that the rules use. */
 interface LimitContext extends Moment {
+  readonly attempts: Attempts;
   readonly due: DueItems;
   readonly refills: Refills;
 }
@@ -112,12 +116,12 @@ export function noteRefill({ refills }: LimitContext, topic: LimitedTopic): void
 }
 
 /**
- * Returns whether a key has reached its concurrency or rate limit. `holders` is the number of messages that count
+ * Returns whether a key is paused or has reached its concurrency limit. `holders` is the number of messages that count
  * toward the key's concurrency.
  */
 export function isKeyAtLimit(topic: LimitedTopic, key: string, holders: number): boolean {
   const { concurrency } = limitsOfKey(topic.settings.keys, key);
-  return holders >= (concurrency ?? Infinity) || topic.keyRates.find(key)?.waits === true;
+  return holders >= (concurrency ?? Infinity) || topic.pausedKeys.find(key) !== undefined;
 }
 
 /** Returns how many messages an idle key with the default limits can deliver at once. */
@@ -133,9 +137,14 @@ export function deliverablePerKey({ settings }: LimitedTopic): number {
 export const retryBlocksKey = ({ settings }: LimitedTopic, key: string): boolean =>
   limitsOfKey(settings.keys, key).concurrency === 1;
 
-/** Counts a delivery toward its key's rate limit, if any. Call this before `Ready.serve`, which may block the key. */
+/**
+ * Counts a delivery toward its key's rate limit, if the key has one and the delivery is not a free resume. Call this
+ * before `Ready.serve`, which may block the key.
+ */
 export function spendKeyRate(state: LimitContext, topic: LimitedTopic, meta: MessageMeta): void {
   const { key, sequence } = meta;
+  if (topic.limiting && topic.jobs?.hasSteps && state.attempts.find(topic, sequence)?.resumesFree)
+    return state.attempts.update(topic, sequence, { resumesFree: undefined });
   if (key === undefined) return;
   const { rate } = limitsOfKey(topic.settings.keys, key);
   if (rate === null) return;

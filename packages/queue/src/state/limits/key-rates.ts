@@ -9,7 +9,7 @@ import { BUCKET, type Bucket } from './rate.ts';
  */
 export interface KeyRate {
   readonly bucket: Bucket;
-  /** Whether the key has reached its rate limit and is blocked until `dueAt`. */
+  /** Whether the key has reached its rate limit and delivers only free resumes until `dueAt`. */
   readonly waits: boolean;
   /** Log time at which an `advance` command will next update this record. */
   readonly dueAt: number;

@@ -26,11 +26,12 @@ import {
 import { KeyKind, slotKey } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import type { StoreEntry } from '../../store/store-map.ts';
-import type { MoveTask, TopicView } from '../../views/queue-view.ts';
+import type { KeyPause, MoveTask, TopicView } from '../../views/queue-view.ts';
 import { JOB_DATA, type JobData } from '../jobs/job-data.ts';
 import { TOPIC_INDEX, type TopicIndex } from '../jobs/job-index.ts';
 import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
 import type { Limiting, ReviewTask } from '../limits/delivery-limits.ts';
+import { KEY_PAUSES } from '../limits/key-pauses.ts';
 import { BUCKET } from '../limits/rate.ts';
 import type { DeadCounts } from '../messages/dead-letter-table.ts';
 import { DEAD_ORDERING, type DeadOrdering } from '../messages/dead-order.ts';
@@ -92,6 +93,7 @@ export interface TopicRecord extends Readonly<TopicFields> {
   readonly settlements: number;
   /** Number of keys that have used part of their rate limit. */
   readonly keyRates: number;
+  readonly pausedKeys: readonly KeyPause[] | undefined;
 }
 
 /** Totals since the topic was created. See `TopicStats`. */
@@ -190,6 +192,7 @@ const ABSENT = {
   deadOrdering: undefined,
   jobData: undefined,
   deadDetailBytes: undefined,
+  pausedKeys: undefined,
 } as const;
 
 type OptionalFields = Pick<TopicRecord, keyof typeof ABSENT>;
@@ -365,6 +368,7 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
   { bit: 10, feature: 'deadRetention', fields: { deadOrdering: DEAD_ORDERING } },
   { bit: 11, feature: 'countedJobData', fields: { jobData: JOB_DATA } },
   { bit: 12, feature: 'countedJobData', fields: { deadDetailBytes: U64 } },
+  { bit: 13, feature: 'pausedKeys', fields: { pausedKeys: KEY_PAUSES } },
 ];
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);

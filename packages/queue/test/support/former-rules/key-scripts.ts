@@ -17,7 +17,19 @@ function startFlow(t: LogScript): void {
   t.receive();
 }
 
+/** Resumes a job whose key has used up its rate. */
+function resumeUnderRate(t: LogScript): void {
+  const rate = { limit: 1, periodMs: 3_600_000, burst: 1 };
+  t.create('t', { keys: { ...defaultKeySettings, rate } });
+  t.publish({ text: 'job', key: 'k' });
+  t.receive();
+  t.record('job', [APPROVAL], SUSPEND);
+  t.pass(5000).advance();
+  t.receive();
+}
+
 export const KEY_SCRIPTS: readonly RuleScript[] = [
+  { name: 'a resume under the rate of its key', version: 25, play: resumeUnderRate },
   {
     name: 'a later job of a key during the retry of a step',
     version: 24,

@@ -40,6 +40,8 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
     'It refuses a backup in which a waiting message is not a flow step, which only a suspended job can cause.',
   'RecordRestorer.take: crashLimits':
     'It refuses a backup that counts the crashes of a message, which only a crash limit can cause.',
+  'KeyRestorer.keyRate: freeResumes':
+    'It refuses a backup in which a key at its rate limit is not blocked, which only a free resume can cause.',
   'RecordRestorer.#pausedOf: pausedRestores':
     'Without the feature, no command can ask for a paused restore, and no backup has a topic that a restore has paused.',
 };

@@ -1,0 +1,24 @@
+// Decides which resumes a key's rate limit ignores, so that the rate does not depend on the number of a job's waits.
+import { has } from '@rrmq/contract/features';
+import type { FlowRow } from '../../state/jobs/flow-rows.ts';
+import { listWaits } from '../../state/jobs/open-steps.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { Topic } from '../../state/topics/topic.ts';
+
+/**
+ * Marks the next delivery of a suspended job as free. Call this before the job becomes ready. The delivery counts if it
+ * may retry a step, or if it is the first one after a redrive.
+ */
+export function noteResume(
+  state: QueueState,
+  topic: Topic,
+  sequence: number,
+  { flow, row }: { readonly flow: number; readonly row: FlowRow },
+): void {
+  const { keys } = topic.settings;
+  const hasRates = keys !== undefined && [keys, ...keys.exceptions].some(({ rate }) => rate);
+  if (!hasRates || !has(state, 'freeResumes')) return;
+  if ((topic.delayed.find(sequence)?.history.deliveries ?? 0) === 0) return;
+  if ((row.phases?.runnable ?? 0) > 0 || listWaits(state.flows, flow, row).hasRetry) return;
+  state.attempts.update(topic, sequence, { resumesFree: true });
+}
