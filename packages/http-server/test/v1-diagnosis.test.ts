@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { JOB, JobCalls, SIGNAL } from './support/job-calls.ts';
+import { CALL, JOB, JobCalls, SIGNAL } from './support/job-calls.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 
 const TOPIC = 'topics/orders/diagnosis';
@@ -61,6 +61,54 @@ describe('a diagnosis', () => {
       cause,
     });
     expect(t.node.group.machine.appliedIndex).toBe(appliedIndex);
+  });
+
+  it.each<[string, object, number]>([
+    ['dominant-key', { keys: { concurrency: 2 } }, 0],
+    ['concurrency-limit', { concurrency: 2, keys: { concurrency: null } }, 0],
+    ['concurrency-limit', { limits: { maxInFlight: 2 }, keys: { concurrency: null } }, 0],
+    [
+      'rate-limit',
+      { rate: { limit: 2, periodMs: 200, burst: 2 }, keys: { concurrency: null } },
+      200,
+    ],
+    [
+      'key-rate-limit',
+      { keys: { concurrency: null, rate: { ...rate, limit: 2, burst: 2 } } },
+      60_000,
+    ],
+  ])(
+    'still reports %s between an ack and the next receive, for %j',
+    async (cause, settings, waitMs) => {
+      await using t = await JobCalls.start({ ...settings, leaseMs: 600_000 });
+      for (let n = 0; n < 9; n += 1) await t.publish({ key: 'acme' });
+      const [token = ''] = await leaseTwo(t);
+      await t.advance(waitMs);
+      await t.settle('ack', token);
+      expect(await t.get(TOPIC)).toMatchObject({ cause });
+      expect(await t.get('topics/orders/messages/1-9/diagnosis')).toMatchObject({ cause });
+      // No worker has used the room that the limit leaves.
+      await t.advance(1000);
+      expect(await t.get(TOPIC)).toMatchObject({ cause: 'workers-busy' });
+    },
+  );
+
+  it('names the key limit that holds the children of a job back', async () => {
+    await using t = await JobCalls.start();
+    await t.publish();
+    const message = { ...CALL.message, key: 'acme' };
+    const calls = ['a', 'b', 'c'].map((name) => ({ ...CALL, name, message }));
+    await t.record(await t.lease(), calls, { suspend: true });
+    await t.lease('mails');
+    for (const path of [`${JOB}/diagnosis`, TOPIC]) {
+      expect(await t.get(path)).toMatchObject({
+        cause: 'dominant-key',
+        summary: expect.stringContaining('in topic "mails". Key "acme" runs only 1 job at a time'),
+        command: 'rrmq topic set mails --for-key acme --key-concurrency 2',
+      });
+    }
+    const hidden = await t.get(`${JOB}/diagnosis`, await bearerOf(t.node, 'read:orders'));
+    expect(hidden).toMatchObject({ cause: 'waiting-for-steps' });
   });
 
   it('names a full or paused subscriber only to a token that may see it', async () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { CALL, JobCalls } from './support/job-calls.ts';
+import { CALL, JobCalls, type Json } from './support/job-calls.ts';
 import { listJobs, settle } from './support/job-families.ts';
 import { SUSPEND, leaseNew } from './support/step-calls.ts';
 
@@ -146,7 +146,7 @@ it('redrives a dead letter without its copy, even if the copy is in the dead-let
 
 describe('a dead parent', () => {
   const reasonOf = async (t: JobCalls, topic = 'orders', id = '1-1'): Promise<unknown> =>
-    (await t.get(`topics/${topic}/messages/${id}`)).history.at(-1).reason;
+    ((await t.get(`topics/${topic}/messages/${id}`))['history'] as Json[]).at(-1)?.['reason'];
 
   it('shows the current reason of a descendant that has died again', async () => {
     await using t = await JobCalls.start();

@@ -73,6 +73,7 @@ const diagnosisSchema = object({
     z.enum([
       'none',
       'paused',
+      'key-paused',
       'no-consumer',
       'workers-busy',
       'rate-limit',
@@ -101,7 +102,7 @@ const diagnosisSchema = object({
     anyString.exactOptional(),
     'Path of the responsible topic setting, such as `keys.rate`.',
   ],
-  key: [anyString.exactOptional(), 'Key that is at its limit.'],
+  key: [anyString.exactOptional(), 'Key that is paused or at its limit.'],
   messageId: [
     anyString.exactOptional(),
     'ID of a message that occupies the key or waits for a retry.',

@@ -6,6 +6,7 @@ import {
   delaySchema,
   integer,
   object,
+  oneOf,
   strictObject,
   timeSchema,
   wholeNumber,
@@ -91,6 +92,13 @@ const releaseDelayMs = [
   delayMs[0],
   'Delay before the message can be received again. Default: 0.',
 ] as const;
+const releaseFields = {
+  delayMs: releaseDelayMs,
+  scope: [
+    oneOf(['job', 'key']).exactOptional(),
+    'With `key`, the delay pauses all messages that have the key of this message. Default: `job`.',
+  ],
+} as const;
 const progress = [
   z.unknown().nonoptional('is required'),
   `Progress of at most ${PROGRESS_BYTES_MAX} bytes. It replaces the previous value.`,
@@ -125,8 +133,8 @@ const settlements = strictObject({
     'Failed deliveries. Each message is retried, or becomes a dead letter after `maxFailures` failures.',
   ],
   release: [
-    listOf(tokenOr(strictObject({ token, delayMs: releaseDelayMs }))).exactOptional(),
-    'Deliveries to return to the queue without counting a failure. Each item is a lease token, or an object with `token` and `delayMs`.',
+    listOf(tokenOr(strictObject({ token, ...releaseFields }))).exactOptional(),
+    'Deliveries to return to the queue without counting a failure. Each item is a lease token, or an object with a `token` and the options of [Release](#release).',
   ],
   reject: [
     listOf(strictObject({ token, reason })).exactOptional(),
@@ -201,7 +209,7 @@ export const progressBodySchema = strictObject({
 const nackBodySchema = strictObject({ tokens, delayMs, reason });
 
 /** `POST /v1/topics/{topic}/release` */
-const releaseBodySchema = strictObject({ tokens, delayMs: releaseDelayMs });
+const releaseBodySchema = strictObject({ tokens, ...releaseFields });
 
 /** `POST /v1/topics/{topic}/reject` */
 const rejectBodySchema = strictObject({ tokens, reason });
@@ -222,6 +230,8 @@ const settlement = z.union([
     already: z.literal(true).exactOptional(),
     /** The new expiry time of an extended lease. */
     leaseExpiresAt: timeSchema.exactOptional(),
+    /** Present for an extended lease if the topic's receiving or the message's key is paused. */
+    paused: z.literal(true).exactOptional(),
   }),
   object({
     token: anyString,
@@ -353,7 +363,8 @@ export const settlingEndpoints = {
     ...settling,
     path: '/v1/topics/:topic/extend',
     summary: 'Extends leases to allow more processing time.',
-    notes: 'Shorthand for [Settle](#settle) with only `extend`.',
+    notes:
+      'Shorthand for [Settle](#settle) with only `extend`. A result has `paused: true` if receiving or the key of the message is paused. Release such a message if you have not started it.',
     parameters: ['worker', 'idempotencyKey', 'prefer', 'timeoutMs'],
     body: extendBodySchema,
     examples: [

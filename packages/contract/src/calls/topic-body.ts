@@ -218,6 +218,22 @@ export const pausedSchema = object({
     anyBoolean.exactOptional(),
     'Present and `true` while receiving is paused by a restore.',
   ],
+  keyCount: [integer.exactOptional(), 'Number of paused keys. Omitted if there are none.'],
+  keys: [
+    z
+      .array(
+        object({
+          key: anyString,
+          since: [timeSchema, 'Time at which the pause began.'],
+          until: [
+            timeSchema.exactOptional(),
+            'End of a pause that a handler has asked for. Without it, the pause lasts until you resume the key.',
+          ],
+        }),
+      )
+      .exactOptional(),
+    'The paused keys, oldest first. A list of topics omits them, and a pause reports only its own key. A token needs the `read` or `receive` scope to see all of them, or `manage` to see those without `until`.',
+  ],
 });
 
 /** Message counts and rates for one topic. */
@@ -336,7 +352,7 @@ export const topicSchema = object({
     'Creation time, or `null` for a topic created by an early release.',
   ],
   settings: [topicSettingsSchema, 'All settings, including defaults.'],
-  paused: [pausedSchema, 'Whether publishing and receiving are paused.'],
+  paused: [pausedSchema, 'Whether publishing, receiving or single keys are paused.'],
   purge: [
     object({
       state: [z.enum([...allMessageStates, 'all']), 'State of the messages being purged.'],

@@ -126,6 +126,9 @@ export const PREVIEW_BYTES_MAX = 1024;
 /** Maximum number of keys per topic that can override the per-key limits. */
 export const KEY_EXCEPTIONS_MAX = 1000;
 
+/** Maximum number of keys per topic that operators can pause. Handlers can pause as many again for a while. */
+export const PAUSED_KEYS_MAX = 1000;
+
 /** Maximum `limit` of a rate limit. */
 export const RATE_LIMIT_MAX = 1_000_000;
 /** Maximum `periodMs` of a rate limit (31 days). */

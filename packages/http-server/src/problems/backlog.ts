@@ -1,7 +1,12 @@
 // Explains why ready messages are not delivered. The diagnoses of a topic and of a job share these rules.
 import type { Diagnosis } from '@rrmq/contract/internal';
 import type { TopicStats, TopicView } from '@rrmq/queue';
-import { type BlockedKey, IN_FLIGHT_MAX } from '@rrmq/queue/internal';
+import {
+  type BlockedKey,
+  IN_FLIGHT_MAX,
+  type KeyPause,
+  type LimitKind,
+} from '@rrmq/queue/internal';
 import { findJobId } from '../json/job-ids.ts';
 import { timeText } from '../json/message-text.ts';
 import { logTimeOf } from '../node/serving-node.ts';
@@ -51,6 +56,23 @@ export function explainPause(
   };
 }
 
+/** Returns the limit that has just held the backlog. It holds again as soon as a worker takes the next job. */
+export const findRecentLimit = ({ call: { node }, topic }: Backlog): LimitKind | undefined =>
+  node.queue.obstacles.recentLimit(topic.name, logTimeOf(node));
+
+/** Explains the pause or the limit that holds a ready job with this key, if one does. */
+export function explainObstacle(subject: Backlog, key: string | undefined): Diagnosis | undefined {
+  const { call, topic } = subject;
+  const blocked =
+    key === undefined
+      ? undefined
+      : call.node.queue.obstacles.blockedKey(topic.name, key, findRecentLimit(subject));
+  return (
+    explainPause(subject, 'receiving') ??
+    (blocked ? explainKey(subject, blocked) : explainTopicLimit(subject))
+  );
+}
+
 export function explainTopicLimit(subject: Backlog): Diagnosis | undefined {
   const {
     call: { node },
@@ -61,7 +83,8 @@ export function explainTopicLimit(subject: Backlog): Diagnosis | undefined {
   const { concurrency = Infinity, limits, rate } = topic.settings;
   const backlog = formatCount(stats.ready, 'ready job');
   const leasesMax = Math.min(concurrency, limits.maxInFlight);
-  if (stats.leased >= leasesMax) {
+  const recent = findRecentLimit(subject);
+  if (stats.leased >= leasesMax || recent === 'concurrency') {
     const [setting, flag] =
       concurrency === leasesMax
         ? ['concurrency', '--concurrency']
@@ -78,11 +101,9 @@ export function explainTopicLimit(subject: Backlog): Diagnosis | undefined {
   const starvesConsumers =
     node.receives.waitingFor(topic.name) > 0 &&
     obstacles.isRateLimited(topic.name, node.queue.time);
-  if (
-    rate === undefined ||
-    !(starvesConsumers || obstacles.isRateLimited(topic.name, logTimeOf(node)))
-  )
-    return undefined;
+  const isAtRate =
+    starvesConsumers || recent === 'rate' || obstacles.isRateLimited(topic.name, logTimeOf(node));
+  if (rate === undefined || !isAtRate) return undefined;
   return {
     cause: 'rate-limit',
     summary: `The topic's rate limit of ${formatRate(rate)} holds back ${backlog}.`,
@@ -140,7 +161,34 @@ export const retryNowCommand = (
     ? `rrmq jobs run-now ${shellWord(subject.topic.name)} ${id} --state step-retrying`
     : runNowCommand(subject, id);
 
-/** Explains a key that is at a limit. `heldBack` is the number of messages to explain, which can include other keys. */
+export const findKeyPause = (
+  { topic }: Pick<Subject, 'topic'>,
+  key: string | undefined,
+): KeyPause | undefined => topic.pausedKeys?.find((each) => each.key === key);
+
+/** Explains a paused key. `effect` ends the sentence. */
+export function explainKeyPause(
+  { call: { grant, node }, topic }: Backlog,
+  { key, until }: KeyPause,
+  effect: string,
+): Diagnosis {
+  const mayRead = grant.may('read', topic.name);
+  const end = until === undefined ? undefined : timeText(until, node.queue);
+  const state = end === undefined ? 'is paused' : `was paused by a handler until ${end}`;
+  return {
+    cause: 'key-paused',
+    summary: `${mayRead ? `Key ${quote(key)}` : 'One key'} ${state}, ${effect}.`,
+    advice:
+      end === undefined
+        ? 'Resume the key if the pause is no longer needed.'
+        : 'Wait for the pause to end, or resume the key if its jobs can run again.',
+    command: `rrmq topic resume ${shellWord(topic.name)} --key ${mayRead ? shellWord(key, 'key') : '<key>'}`,
+    ...(mayRead && { key }),
+    ...(end !== undefined && { until: end }),
+  };
+}
+
+/** Explains a key that is paused or at a limit. `heldBack` is the number of messages to explain, which can include other keys. */
 export function explainKey(
   subject: Backlog,
   blocked: BlockedKey,
@@ -156,6 +204,8 @@ export function explainKey(
   const backlog = `${formatCount(ready, 'ready job')}${others}`;
   const forKey =
     isMainKey || hasException ? `--for-key ${mayRead ? shellWord(key, 'key') : '<key>'} ` : '';
+  const pause = findKeyPause(subject, key);
+  if (pause !== undefined) return explainKeyPause(subject, pause, `which holds back ${backlog}`);
   if (by === 'hold') {
     return {
       cause: 'blocked-key',

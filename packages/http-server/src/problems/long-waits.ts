@@ -3,7 +3,7 @@ import { type Diagnosis, durationText } from '@rrmq/contract/internal';
 import { toWallTime } from '@rrmq/queue/internal';
 import { findJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';
-import { explainKey, explainPause, explainTopicLimit } from './backlog.ts';
+import { explainObstacle } from './backlog.ts';
 import type { Examined, Finding } from './finding.ts';
 import { type Tense, fix, raiseThreshold } from './problem-fields.ts';
 import { getAlerts } from './topic-alerts.ts';
@@ -62,12 +62,8 @@ function explainWait(
   mayRead: boolean,
 ): Omit<Diagnosis, 'cause'> {
   const backlog = { call: { node, grant: { may: () => mayRead } }, topic, stats };
-  const blocked = key === undefined ? undefined : node.queue.obstacles.blockedKey(topic.name, key);
-  const obstacle =
-    explainPause(backlog, 'receiving') ??
-    (blocked ? explainKey(backlog, blocked) : explainTopicLimit(backlog));
   return (
-    obstacle ?? {
+    explainObstacle(backlog, key) ?? {
       summary: `The topic has ${formatCount(stats.ready, 'ready job')} and ${formatCount(stats.leased, 'job')} in flight.`,
       advice: 'Start more workers, or raise their concurrency.',
       command: `rrmq workers --topic ${shellWord(topic.name)}`,

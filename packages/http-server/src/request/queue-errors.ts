@@ -3,6 +3,7 @@ import {
   COPIES_MAX,
   JOB_RESULTS_BYTES_MAX,
   JOB_STEPS_MAX,
+  PAUSED_KEYS_MAX,
   SIGNAL_QUEUES_MAX,
   type ProblemCode,
   SUBSCRIPTIONS_MAX,
@@ -65,6 +66,8 @@ const details = {
     `Topic ${topicOf(s)} does not satisfy the If-Match or If-None-Match header. Get the topic's current ETag with GET ${pathOf(s)}.`,
   'keyed-backlog': (s) =>
     `The setting keys.byPriority cannot be turned on or off while topic ${topicOf(s)} has ready jobs with a key, so nothing was changed. Keep its current value, or repeat the change after those jobs have started.`,
+  'too-many-paused-keys': (s) =>
+    `Topic ${topicOf(s)} already has ${PAUSED_KEYS_MAX} paused keys, so the key was not paused. Resume another key, or pause the whole topic.`,
   paused: (s) =>
     `${s.kind === 'receive' || s.kind === 'pop' ? 'Receiving from' : 'Publishing to'} topic ${topicOf(s)} is paused. Resume the topic with POST ${pathOf(s)}/resume.`,
   'topic-full': (s) =>

@@ -1,5 +1,10 @@
 import { type AddressInfo, type Server, createServer } from 'node:net';
-import { type ProblemCode, type V1EndpointName, v1Endpoints } from '@rrmq/contract';
+import {
+  PAUSED_KEYS_MAX,
+  type ProblemCode,
+  type V1EndpointName,
+  v1Endpoints,
+} from '@rrmq/contract';
 import { encodeCommand } from '@rrmq/queue';
 import { CLIENT_TOKENS_MAX, SCHEDULES_MAX, SUBSCRIPTIONS_MAX } from '@rrmq/queue/internal';
 import {
@@ -325,6 +330,17 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   getResults: batchPolls,
   getStepChanges: batchPolls,
   updateJob: whileRestoring,
+  pauseTopic: {
+    'member-outdated': { prepare: outdated, body: { key: 'k' } },
+    'too-many-paused-keys': {
+      body: { key: 'k' },
+      async prepare({ group }) {
+        for (let n = 0; n < PAUSED_KEYS_MAX; n += 1)
+          await group.run({ kind: 'pause-key', topic: 'orders', key: `k${n}`, paused: true });
+      },
+    },
+  },
+  resumeTopic: { 'member-outdated': { prepare: outdated, body: { key: 'k' } } },
   patchTopic: {
     'member-outdated': { prepare: outdated, body: { concurrency: 2 } },
     'keyed-backlog': keyedBacklog,

@@ -1,5 +1,6 @@
 import { type SettleBody, deliveriesOf, tokensOf } from '@rrmq/contract/internal';
-import type { Settled } from '@rrmq/queue/internal';
+import type { QueueView } from '@rrmq/queue';
+import { type Settled, rangeOfToken } from '@rrmq/queue/internal';
 import { idText } from '../../json/job-ids.ts';
 import { type Clocks, timeText } from '../../json/message-text.ts';
 import { ErrorReply, invalidBody, jsonTextReply } from '../../replies/reply.ts';
@@ -8,7 +9,7 @@ import type { Handlers } from '../../request/handler-types.ts';
 import { isPrefetching, readPollId, slotsOf } from '../../request/parameters.ts';
 import { commit, withTopic } from '../../request/proposals.ts';
 import { checkLeases } from './check-leases.ts';
-import { settlementsOf } from './settlements.ts';
+import { parseLeaseToken, settlementsOf } from './settlements.ts';
 
 const NO_SETTLEMENTS = invalidBody(
   'The request must contain at least one lease token to ack, nack, release, reject or extend.',
@@ -43,7 +44,10 @@ function settle(call: Call, topic: string, body: SettleBody, path?: ''): MaybeRe
   return withTopic(call, topic, () =>
     commit(call, { kind: 'settle', topic, settle: settlements }, 'settled', ({ settled }) => {
       workers.settled(call, topic, settlements, settled);
-      return jsonTextReply(200, `{"settled":${settledText(tokensOf(body), settled, queue)}}`);
+      return jsonTextReply(
+        200,
+        `{"settled":${settledText({ topic, tokens: tokensOf(body) }, settled, queue)}}`,
+      );
     }),
   );
 }
@@ -53,24 +57,36 @@ function settle(call: Call, topic: string, body: SettleBody, path?: ''): MaybeRe
  * `settled` has one result per delivery. Adjacent equal results for the same token are merged.
  */
 export function settledText(
-  tokens: readonly string[],
+  { topic, tokens }: { readonly topic: string; readonly tokens: readonly string[] },
   settled: readonly Settled[],
-  clocks: Clocks,
+  queue: QueueView,
 ): string {
   let text = '';
   let next = 0;
   for (const token of tokens) {
     const end = Math.min(next + deliveriesOf(token), settled.length);
     while (next < end) {
-      const fields = resultFieldsText(settled[next], clocks);
+      const result = settled[next];
+      const fields = resultFieldsText(result, queue);
       const first = next;
       do next += 1;
-      while (next < end && resultFieldsText(settled[next], clocks) === fields);
+      while (next < end && resultFieldsText(settled[next], queue) === fields);
       const count = next - first === 1 ? '' : `,"count":${next - first}`;
-      text += `${text === '' ? '' : ','}{"token":"${token}"${count}${fields}}`;
+      const isExtended = result?.ok === true && result.leaseExpiresAt !== undefined;
+      const paused = isExtended && isPaused(queue, topic, token) ? ',"paused":true' : '';
+      text += `${text === '' ? '' : ','}{"token":"${token}"${count}${fields}${paused}}`;
     }
   }
   return `[${text}]`;
+}
+
+/** Returns whether a worker should release a message that it has not started. The token of a batch covers no keys. */
+function isPaused(queue: QueueView, name: string, token: string): boolean {
+  const topic = queue.topic(name);
+  if (topic?.paused.receiving === true) return true;
+  if (topic?.pausedKeys === undefined) return false;
+  const { sequence } = rangeOfToken(parseLeaseToken(token).token);
+  return queue.obstacles.isKeyOfLeasePaused(name, sequence);
 }
 
 function resultFieldsText(settled: Settled | undefined, clocks: Clocks): string {

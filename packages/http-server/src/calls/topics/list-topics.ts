@@ -4,7 +4,7 @@ import { type Reply, jsonReply } from '../../replies/reply.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { serveRead, pageOf } from '../../request/reads.ts';
-import { statsBody } from './topic-body.ts';
+import { pausedBody, statsBody } from './topic-body.ts';
 import { type RankedTopic, TopicRankings } from './topic-ranking.ts';
 
 type Query = Input<'listTopics'>['query'];
@@ -96,6 +96,7 @@ function listRanked(call: Call, query: Query, rankings: TopicRankings): () => Ma
 function rowOf({ node }: Call, name: string, { consistency }: Query): TopicPage['topics'] {
   const topic = node.queue.topic(name);
   if (topic === undefined) return [];
-  const { number, version, paused } = topic;
+  const { number, version } = topic;
+  const paused = pausedBody(node.queue, topic);
   return [{ name, number, version, paused, stats: statsBody(node, name, consistency) }];
 }
