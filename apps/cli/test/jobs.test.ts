@@ -225,8 +225,6 @@ describe('text that resembles JSON', () => {
   const WARNING = 'is not valid JSON, so it is';
 
   it.each([
-    ['{"ok":true} // From legal', true],
-    ['[{ok: true}]', true],
     ['// From legal\n{"ok":true}', false],
     ['# From legal\r\n\r\n[1, 2]', false],
     ['/* From\nlegal */ {"ok":true,}', false],

@@ -34,9 +34,6 @@ with code 1 if the wait is over or the job has completed.
 With --append, the job receives every signal of the name, in order. Repeating
 the command then sends another signal, unless you pass the same --dedup-id.
 
-A value that starts like a JSON object but is invalid is sent as text,
-with a warning.
-
 ${ID_HELP}
 
 Examples:
