@@ -45,6 +45,7 @@ describe('The OpenAPI document', () => {
     );
     expect(open.toSorted()).toEqual([
       'AckRequest.result',
+      'AddChildrenRequest.body',
       'AppendOutputRequest.value',
       'Delivery.body',
       'Flow.progress',
@@ -53,6 +54,7 @@ describe('The OpenAPI document', () => {
       'FollowUp.body',
       'GetDependenciesReply.result',
       'GetResultsReply.result',
+      'ListChildrenReply.result',
       'ListStepsReply.data',
       'ListStepsReply.result',
       'Message.body',

@@ -41,6 +41,7 @@ import {
   withUpgrade,
   withoutAtFirst,
 } from './support/some-upgrades.ts';
+import { someWideHistories } from './support/some-wide-calls.ts';
 import { someRecheckSteps, someWorkflowSteps } from './support/some-workflows.ts';
 import { StepFollower } from './support/step-follower.ts';
 import { portraitOf } from './support/target.ts';
@@ -159,6 +160,7 @@ describe('the machine', () => {
     ],
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
     ['any history with jobs that emit output and read signal queues', someConversationHistories],
+    ['any history with calls of many children', someWideHistories],
     ['any history with jobs that hold their keys', someHeldKeyHistories],
     [
       'any history with jobs that keep their keys during calls and retries',

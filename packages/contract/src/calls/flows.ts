@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
+import { callChildrenField } from '../schemas/child-counts.ts';
 import {
   allMessageStates,
   anyString,
@@ -154,9 +155,10 @@ const stepFields = {
   after: [z.array(anyString), 'Names of the steps that this step depends on.'],
   runAnyway: [z.literal(true).exactOptional(), 'Present if the step runs after failures too.'],
   kind: [
-    z.enum(['job', 'run', 'call', 'signal', 'sleep']).exactOptional(),
+    z.enum(['job', 'run', 'call', 'calls', 'signal', 'sleep']).exactOptional(),
     'Kind of a durable step. A step without a message has the topic and the ID of its job.',
   ],
+  children: callChildrenField,
   reason: [anyString.exactOptional(), 'Why the step is dead or removed.'],
   blocked: [
     z.literal(true).exactOptional(),

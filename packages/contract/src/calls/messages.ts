@@ -4,6 +4,7 @@ import { FILTER_PARAMETERS } from '../http/parameters.ts';
 import { MESSAGE_OPTIONS } from '../messages/message-options.ts';
 import { responseRetryFields } from '../messages/retries.ts';
 import { typedAttributesField } from '../messages/typed-attributes.ts';
+import { callChildrenField, childCountsSchema } from '../schemas/child-counts.ts';
 import {
   allMessageStates,
   anyString,
@@ -90,9 +91,10 @@ export const messageFields = {
     object({
       id: anyString,
       step: anyString,
+      index: integer.exactOptional(),
       replay: z.literal(true).exactOptional(),
     }).exactOptional(),
-    'The flow ID and the step name, if the message is a step of a flow. With `replay`, the message is a replay of that step, and does not affect the flow.',
+    'The flow ID and the step name, if the message is a step of a flow. A child of a `calls` step also has its `index`. With `replay`, the message is a replay of that step, and does not affect the flow.',
   ],
   origin: [
     object({
@@ -140,6 +142,10 @@ export const peekedSchema = object({
     anyString.exactOptional(),
     "ID of the flow that holds the job's durable steps and output, if it has any.",
   ],
+  children: [
+    childCountsSchema.exactOptional(),
+    'Counts the children of all `call` and `calls` steps of the job. Present once the job has recorded such a step.',
+  ],
   output: [
     object({
       bytes: [integer, 'Size that counts toward the limit.'],
@@ -183,9 +189,10 @@ export const peekedSchema = object({
         object({
           name: [anyString, 'Name of the step or the signal.'],
           kind: [
-            z.enum(['run', 'call', 'signal', 'sleep', 'dependency']),
-            'A `run` waits for its retry, a `call` for a child, and a `dependency` for an earlier step of the flow.',
+            z.enum(['run', 'call', 'calls', 'signal', 'sleep', 'dependency']),
+            'A `run` waits for its retry, a `call` for a child, a `calls` for many children, and a `dependency` for an earlier step of the flow.',
           ],
+          children: callChildrenField,
           until: [timeSchema.exactOptional(), 'Time the backoff, the sleep or the timeout ends.'],
           error: [
             anyString.exactOptional(),

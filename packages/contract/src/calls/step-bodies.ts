@@ -1,5 +1,6 @@
 // The schemas of a durable step, as a worker sends it and as a node reports it.
 import * as z from 'zod';
+import { callChildrenField } from '../schemas/child-counts.ts';
 import {
   anyString,
   delaySchema,
@@ -12,6 +13,8 @@ import {
   wholeNumber,
 } from '../schemas/fields.ts';
 import {
+  BODY_BYTES_MAX,
+  CHILDREN_MAX,
   DELAY_MS_MAX,
   LARGE_RESULT_BYTES_MAX,
   RANKS_PER_ORDER,
@@ -22,7 +25,7 @@ import {
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 
-const kinds = ['run', 'call', 'signal', 'sleep'] as const;
+const kinds = ['run', 'call', 'calls', 'signal', 'sleep'] as const;
 const phases = [
   'pending',
   'running',
@@ -85,6 +88,7 @@ const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>
     'reopen',
   ],
   call: ['message', 'error', 'caught'],
+  calls: ['children', 'error', 'caught'],
   signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
   sleep: ['sleepMs', 'closed'],
 };
@@ -109,7 +113,7 @@ export const stepUpdateSchema = strictObject({
   ],
   kind: [
     oneOf(kinds),
-    '`run` records the outcome of a function, `call` publishes a child job, `signal` waits for a signal, and `sleep` waits for a duration.',
+    '`run` records the outcome of a function, `call` publishes a child job, `calls` waits for many children, `signal` waits for a signal, and `sleep` waits for a duration.',
   ],
   after: [wholeNumber(0, COUNT_MAX).exactOptional(), AFTER],
   within: [stepName.exactOptional(), WITHIN],
@@ -138,11 +142,11 @@ export const stepUpdateSchema = strictObject({
   ],
   error: [
     strictObject(errorFields).exactOptional(),
-    `Error of a failed \`run\` or \`call\`, of at most ${STEP_ERROR_BYTES_MAX} bytes.`,
+    `Error of a failed \`run\`, \`call\` or \`calls\`, of at most ${STEP_ERROR_BYTES_MAX} bytes.`,
   ],
   caught: [
     z.boolean('must be true or false').exactOptional(),
-    'Whether the handler has continued after the `error`. A caught error is final. Otherwise, a `run` can be recorded again, and a `call` is redriven with its job. Default: `false`.',
+    'Whether the handler has continued after the `error`. A caught error is final. Otherwise, a `run` can be recorded again, and the dead children of a `call` or `calls` are redriven with their job. Default: `false`.',
   ],
   attempt: [
     wholeNumber(1, COUNT_MAX).exactOptional(),
@@ -163,6 +167,21 @@ export const stepUpdateSchema = strictObject({
       .superRefine(checkMessage)
       .exactOptional(),
     'The child of a new `call`. A client token needs the `publish` scope on its topic.',
+  ],
+  children: [
+    strictObject({
+      topic: targetTopicField,
+      total: [wholeNumber(0, CHILDREN_MAX), 'Number of children.'],
+      settle: [
+        z.boolean('must be true or false').exactOptional(),
+        'Whether the step waits for every child, and completes even if some fail. Default: `false`.',
+      ],
+      largestBytes: [
+        wholeNumber(0, BODY_BYTES_MAX).exactOptional(),
+        'Size of the largest body. The step is refused if the topic would refuse that body.',
+      ],
+    }).exactOptional(),
+    'Announces the children of a new `calls` step, which the worker then [publishes](#publish-children). A client token needs the `publish` scope on their topic.',
   ],
   timeoutMs: [durationMs, 'How long to wait for a `signal`. By default, there is no limit.'],
   queue: [
@@ -191,6 +210,8 @@ export const stepUpdateSchema = strictObject({
   if (kind === 'sleep' && fields.sleepMs === undefined) reject('sleepMs', 'is required');
   if ('error' in fields && ('result' in fields || 'message' in fields))
     reject('error', 'cannot be combined with result or message');
+  if ('error' in fields && 'children' in fields)
+    reject('error', 'cannot be combined with children');
   if ('started' in fields && ('result' in fields || 'error' in fields))
     reject('started', 'cannot be combined with result or error');
   for (const field of ['caught', 'attempt', 'retryInMs', 'exhausted'])
@@ -258,8 +279,9 @@ export const jobStepSchema = object({
   ],
   child: [
     object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),
-    'The child job of a `call`, with the topic that holds it now.',
+    'The child job of a `call`, or the child that a `calls` step has failed with, with the topic that holds it now.',
   ],
+  children: callChildrenField,
   reason: [anyString.exactOptional(), 'Why the step failed.'],
   failures: [integer.exactOptional(), 'The `attempt` of the latest failed run of a function.'],
   failedIn: [
@@ -287,7 +309,7 @@ export const jobStepSchema = object({
   ],
   resultDropped: [
     onlyTrue,
-    "Present if a child has completed, but its result did not fit into the job's total limit.",
+    'Present if a child has completed, but its result did not fit into the total limit of its job or its `calls` step.',
   ],
 });
 export type JobStepBody = z.infer<typeof jobStepSchema>;

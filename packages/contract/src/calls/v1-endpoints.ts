@@ -3,6 +3,7 @@ import { type ProblemCode, problemCodes } from '../errors/problems.ts';
 import { type V1Endpoint, repeatRuleOf } from '../http/endpoint.ts';
 import { anyBoolean, anyString, integer, object } from '../schemas/fields.ts';
 import { bulkEndpoints } from './bulk.ts';
+import { childEndpoints } from './children.ts';
 import { clusterEndpoints } from './cluster.ts';
 import { flowEndpoints } from './flows.ts';
 import { incidentEndpoints } from './incidents.ts';
@@ -72,6 +73,7 @@ export const v1Endpoints = {
   ...moveEndpoints,
   ...flowEndpoints,
   ...stepEndpoints,
+  ...childEndpoints,
   ...watchingEndpoints,
   ...outputEndpoints,
   ...subscriptionEndpoints,

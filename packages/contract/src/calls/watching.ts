@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { Problem } from '../errors/problems.ts';
 import type { V1Endpoint } from '../http/endpoint.ts';
+import type { ChildCounts } from '../schemas/child-counts.ts';
 import {
   anyString,
   object,
@@ -34,7 +35,9 @@ export interface JobStatusBody {
   readonly result?: unknown;
   /** Replaces `result` if the job completed with a result that could not be stored. */
   readonly droppedResult?: PeekedBody['droppedResult'];
-  /** The durable steps, without their results. */
+  /** Counts the children of the job, once it has called any. */
+  readonly children?: ChildCounts;
+  /** The durable steps, without their results. The list is empty if the request leaves them out. */
   readonly steps: readonly JobStepBody[];
   /** Set if the steps exceed 1 MiB. Their reasons are then shortened, and the last steps may be missing. */
   readonly truncated?: boolean;
@@ -79,9 +82,10 @@ export const watchingEndpoints = {
     method: 'GET',
     path: '/v1/topics/:topic/messages/:id/watch',
     title: 'Watch a job',
+    parameters: ['withSteps', ...stream.parameters],
     summary:
       'Streams the state, progress and steps of a job as server-sent events, until the job finishes.',
-    notes: `Each \`change\` event has the job's \`id\`, \`topic\`, \`state\`, \`failures\`, \`progress\` and [\`steps\`](#list-the-steps-of-a-job). The last one has the state \`completed\` with the \`result\`, or the state \`dead\` or \`removed\` with a \`reason\`. If the job is already gone and the node knows only how it ended, the event has \`partial: true\` and reports no failures, progress, steps or result. ${WATCHING}`,
+    notes: `Each \`change\` event has the job's \`id\`, \`topic\`, \`state\`, \`failures\`, \`progress\`, the counts of its \`children\`, and its [\`steps\`](#list-the-steps-of-a-job). The last one has the state \`completed\` with the \`result\`, or the state \`dead\` or \`removed\` with a \`reason\`. If the job is already gone and the node knows only how it ended, the event has \`partial: true\` and reports no failures, progress, steps or result. ${WATCHING}`,
     body: undefined,
     errors: ['unknown-topic', 'unknown-message', 'not-committed-in-time'],
   },

@@ -190,6 +190,18 @@ export const v1Parameters = {
     schema: wholeNumber(0),
     summary: 'Return only the steps that changed after this `revision`.',
   },
+  stepName: {
+    in: 'query',
+    name: 'step',
+    schema: shortText(STEP_NAME_BYTES_MAX),
+    summary: 'Name of the `calls` step. This parameter is required.',
+  },
+  withSteps: {
+    in: 'query',
+    name: 'steps',
+    schema: trueOrFalse,
+    summary: 'If `false`, the list of `steps` in each event is empty. Default: `true`.',
+  },
   maxResultBytes: {
     in: 'query',
     name: 'maxResultBytes',

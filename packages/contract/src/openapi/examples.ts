@@ -1,6 +1,6 @@
 import { type Endpoint, endpoints } from '../calls/root-api.ts';
 import { INVOICE } from '../calls/settling.ts';
-import { DOCUMENT_TOKEN } from '../calls/steps.ts';
+import { DOCUMENT_TOKEN, RESUMED_TOKEN } from '../calls/steps.ts';
 import { v1Endpoints } from '../calls/v1-endpoints.ts';
 import type { CallExample, V1Endpoint } from '../http/endpoint.ts';
 
@@ -139,6 +139,16 @@ const sequence: readonly (string | Step)[] = [
   'getStepChanges',
   'resumeJob',
   'sendSignal',
+  {
+    operation: 'recordSteps',
+    params: INVOICES,
+    body: {
+      token: RESUMED_TOKEN,
+      steps: [{ name: 'pages', kind: 'calls', children: { topic: 'invoices', total: 2 } }],
+    },
+  },
+  'addChildren',
+  'listChildren',
   { operation: 'deleteTopic', params: INVOICES },
   'subscribe',
   'listSubscriptions',

@@ -204,6 +204,11 @@ export const TYPED_ATTRIBUTES_BYTES_MAX = 1_114_112;
 /** Maximum number of durable steps per job. A job reads all of its steps whenever it resumes. */
 export const JOB_STEPS_MAX = 2000;
 
+/** Maximum number of children of one `calls` step. They do not count toward `JOB_STEPS_MAX`. */
+export const CHILDREN_MAX = 100_000;
+/** Maximum total size of the results of the children of one `calls` step. */
+export const CHILD_RESULTS_BYTES_MAX = 268_435_456;
+
 /** The default rank of a step's result is its order times this number, which leaves room for results that move. */
 export const RANKS_PER_ORDER = 10_000;
 

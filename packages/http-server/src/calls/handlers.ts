@@ -30,6 +30,7 @@ import { listProblems } from './diagnosis/list-problems.ts';
 import { rootCauseLister } from './diagnosis/root-causes.ts';
 import { sendTestNotice } from './diagnosis/test-notice.ts';
 import { diagnoseTopic } from './diagnosis/topic-diagnosis.ts';
+import { childCalls } from './flows/children.ts';
 import { flowCalls } from './flows/flows.ts';
 import { stepCalls } from './flows/job-steps.ts';
 import { recordingCalls } from './flows/record-steps.ts';
@@ -90,6 +91,7 @@ export const v1Calls = ({
   ...flowCalls,
   ...stepCalls,
   ...recordingCalls,
+  ...childCalls,
   getStepChanges,
   resumeJob,
   getResults,

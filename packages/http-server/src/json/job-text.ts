@@ -1,11 +1,15 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
+import type { ChildCounts } from '@rrmq/contract/internal';
 import { messageId } from '@rrmq/queue';
 import {
+  type Flow,
   type JobFields,
   countRedrives,
   explainDroppedResult,
+  isChildPosition,
   isDroppedResult,
+  toChildIndex,
 } from '@rrmq/queue/internal';
 import { overridesBody } from './retry-fields.ts';
 import { typedAttributesBody } from './typed-attributes.ts';
@@ -16,6 +20,13 @@ export const flowId = (flow: number): string => `flow-${flow}`;
 export function parseFlowId(id: string): number | undefined {
   const [, digits] = /^flow-([1-9]\d{0,14})$/.exec(id) ?? [];
   return digits === undefined ? undefined : Number(digits);
+}
+
+/** Returns the field `children` of the job that owns a flow, if the job has called any. */
+export function describeChildCounts(flow: Flow | undefined): { children?: ChildCounts } {
+  if (flow?.children === undefined) return {};
+  const { total, completed, failed } = flow.children;
+  return { children: { total, completed, failed } };
 }
 
 /** Serializes the properties of an object, each preceded by a comma. */
@@ -39,6 +50,7 @@ export function jobText(job: JobFields): string {
   const flow = step && {
     id: flowId(step.flow),
     step: step.name,
+    ...(isChildPosition(step.position) && { index: toChildIndex(step.position) }),
     ...(replayOf && { replay: true }),
   };
   const ids = original && {

@@ -124,7 +124,7 @@ const details = {
   cancelled: (s) =>
     `The job in topic ${topicOf(s)} was cancelled, so ${lostWork(s)}. Stop working on the job.`,
   'step-conflict': ({ name = '' }) =>
-    `Step ${quote(name)} is already recorded with another kind, is a new call without a message, or overlaps with another wait on its signal queue. Give a changed step a new name.`,
+    `Step ${quote(name)} is already recorded with another kind or another number of children, is a new call without its children, or overlaps with another wait on its signal queue. Give a changed step a new name.`,
   'unknown-step': ({ id, topic, to = topic, fromStep = '' }) =>
     `${id === undefined ? 'A selected job' : `Job ${quote(id)}`} has no step ${quote(fromStep)} in topic ${quote(to ?? '')}, so nothing was redriven. Check the name in the job's list of steps.`,
   'too-many-steps': (s) =>

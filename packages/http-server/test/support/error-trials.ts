@@ -316,6 +316,8 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   recordSteps: whileRestoring,
   resumeJob: whileRestoring,
   listSteps: reads,
+  addChildren: whileRestoring,
+  listChildren: reads,
   watchJob: reads,
   appendOutput: whileRestoring,
   readOutput: reads,

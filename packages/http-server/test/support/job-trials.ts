@@ -54,6 +54,13 @@ async function suspendJob(node: NodeUnderTest): Promise<string> {
   return lease;
 }
 
+async function withCalls(node: NodeUnderTest): Promise<string> {
+  const lease = await leaseJob(node);
+  const calls = { name: 'all', kind: 'calls', children: { topic: 'orders', total: 1 } };
+  await new JobCalls(node).record(lease, [calls]);
+  return lease;
+}
+
 async function withDeadLetter(node: NodeUnderTest): Promise<void> {
   await withJob(node);
   await new JobCalls(node).fail();
@@ -89,6 +96,11 @@ export const jobSamples = {
   getStepChanges: { body: { jobs: [{ ...job, afterRevision: 0 }] }, prepare: withSteps },
   resumeJob: { body: { token }, lease: suspendJob },
   listSteps: { params: job, prepare: withSteps },
+  addChildren: {
+    body: { token, name: 'all', topic: 'orders', from: 0, messages: [{ body: 'long' }] },
+    lease: withCalls,
+  },
+  listChildren: { params: job, query: 'step=all', prepare: withCalls },
   sendSignal: { params: job, body: { name: 'approved' }, prepare: withJob },
   watchJob: { params: job, prepare: withCompleted },
   watchFlow: { params, prepare: (node) => withFlow(node).then(() => completeAll(node)) },
@@ -241,6 +253,14 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   listSteps: unknownMessage,
+  addChildren: {
+    ...refusals(),
+    'unknown-target': { body: { topic: 'mails' } },
+    'lease-lost': { prepare: (node) => new JobCalls(node).advance(30_000) },
+    cancelled: { prepare: (node) => new JobCalls(node).ok('DELETE', JOB) },
+    'step-conflict': { body: { from: 1 } },
+  },
+  listChildren: { ...unknownMessage, 'unknown-step': { query: 'step=other' } },
   sendSignal: {
     ...unknownMessage,
     'signal-too-late': { prepare: completeAll },

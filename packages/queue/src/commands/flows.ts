@@ -233,6 +233,10 @@ function cancelFlow(state: QueueState, { flow }: CancelFlow): QueueResult {
     };
     state.flows.update(flow, after, { ...after, failures });
   }
+  // The children of `calls` steps are cancelled with their job, unless that has completed.
+  const isCompleted = state.flows.step({ flow, position: 0 })?.status === 'completed';
+  if (isCompleted && (before.children?.open ?? 0) > 0)
+    state.flows.queueCancellation(state.at, { kind: 'cancel-children', flow, next: 1 });
   if (has(state, 'durableSteps')) runFlowTasks(state);
   return { ok: true, kind: 'flow-cancelled', cancelled };
 }

@@ -1,3 +1,4 @@
+import { ADD_CHILDREN } from './add-children.ts';
 import { ADVANCE } from './advance.ts';
 import { APPEND_OUTPUT } from './append-output.ts';
 import { CANCEL_REDRIVE } from './cancel-redrive.ts';
@@ -57,6 +58,7 @@ export const PLAIN_DEFINITIONS = [
   PUBLISH_FLOW,
   CANCEL_FLOW,
   RECORD_STEPS,
+  ADD_CHILDREN,
   RESUME_JOB,
   SIGNAL,
   APPEND_OUTPUT,

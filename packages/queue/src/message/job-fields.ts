@@ -4,6 +4,7 @@ import { ByteCounter, type ByteSink } from '../bytes/byte-writer.ts';
 import {
   FIELD,
   type Layout,
+  U32,
   U64,
   U64_OR_NONE,
   flagged,
@@ -21,6 +22,7 @@ import {
 import {
   ATTRIBUTES_MAX,
   ATTRIBUTE_OVERHEAD_BYTES,
+  CHILDREN_MAX,
   DELAY_MS_MAX,
   FAILURES_MAX,
   JOB_STEPS_MAX,
@@ -30,6 +32,7 @@ import {
   STEP_NAME_BYTES_MAX,
   TYPED_ATTRIBUTES_BYTES_MAX,
 } from '../limits.ts';
+import { isChildPosition, toCallPosition, toChildIndex } from './child-positions.ts';
 
 /** Replaces parts of the topic's retry policy for one message. Omitted fields come from the topic. */
 export interface RetryOverrides {
@@ -48,7 +51,7 @@ export interface RetryOverrides {
 /** Identifies the step of a flow that a message belongs to. */
 export interface StepRef {
   readonly flow: number;
-  /** Zero-based position of the step in the flow. */
+  /** Zero-based position of the step in the flow. See also `child-positions.ts`. */
   readonly position: number;
   readonly name: string;
 }
@@ -175,7 +178,13 @@ export const ORIGIN = struct<Origin>({
   reason: textWithin(0, STACK_BYTES_MAX),
 });
 
-const STEP_REF = struct<StepRef>({ flow: u64From(1), position: STEP_POSITION, name: STEP_NAME });
+const MESSAGE_POSITION = where(U32, (position) =>
+  isChildPosition(position)
+    ? toCallPosition(position) <= JOB_STEPS_MAX && toChildIndex(position) < CHILDREN_MAX
+    : position <= JOB_STEPS_MAX,
+);
+
+const STEP_REF = struct<StepRef>({ flow: u64From(1), position: MESSAGE_POSITION, name: STEP_NAME });
 export const JOB_ID = { topicNumber: u64From(1), sequence: u64From(1) };
 export const SHORT_NAME = textWithin(1, KEY_BYTES_MAX);
 
@@ -259,6 +268,8 @@ export function messagesFeature(messages: Messages): Feature {
     if (job === undefined) continue;
     if (job.origin && Buffer.byteLength(job.origin.reason) > REASON_BYTES_MAX)
       newest = newerFeature(newest, 'longOriginReasons');
+    if (isChildPosition((job.step ?? job.links?.replayOf)?.position ?? 0))
+      newest = newerFeature(newest, 'wideCalls');
     if (job.links?.publishedAt !== undefined) newest = newerFeature(newest, 'portableSteps');
     if (job.links?.redrives !== undefined) newest = newerFeature(newest, 'stableIds');
     for (const [name, feature] of FIELD_FEATURES) {

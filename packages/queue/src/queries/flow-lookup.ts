@@ -1,6 +1,13 @@
 // Finds flows and their steps, including flows that were deleted recently.
 import { readable } from '../observations/write-only.ts';
-import { type Read, findChanged, snapshotFlow, stepOf } from '../state/jobs/flows-view.ts';
+import {
+  type Read,
+  findChanged,
+  readChild,
+  snapshotFlow,
+  stepOf,
+} from '../state/jobs/flows-view.ts';
+import { translateTopic } from '../state/jobs/home-topic.ts';
 import { POSITION_END, Term } from '../state/jobs/job-index.ts';
 import { listForgotten } from '../state/jobs/rerun-points.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -42,6 +49,13 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
     positions: (flow, afterRevision) => read(() => findChanged(state, flow, afterRevision)),
     forgottenBy: (flow, topic, name) => read(() => listForgotten(state, flow, topic, name)),
     step: (flow, position) => read(() => stepOf(state, { flow, position })),
+    findCall: (flow, topic, name) =>
+      read(() => {
+        const stored = translateTopic(flows.find(flow)?.home, topic);
+        const found = flows.findStep(flow, { kind: 'calls', name, topic: stored });
+        return found?.step.call && found.id.position;
+      }),
+    child: (flow, position, index) => read(() => readChild(state, { flow, position }, index)),
     result: (flow, position) => read(() => flows.result({ flow, position })),
     unreadSignals: (flow) =>
       (read(() => flows.inbox(flow))?.queues ?? [])

@@ -96,6 +96,7 @@ const STORABLE_RESULTS = [
     lease: maybe(struct({ token: COPIED_FIELD, deliveries: U32, leaseExpiresAt: U64 })),
   }),
   storable('output-appended', 19, { statuses: listOf(COUNT, oneOf(OUTPUT_STATUSES)) }),
+  storable('children-added', 20, { published: U32 }),
 ];
 
 function storable<Kind extends Success['kind']>(

@@ -16,6 +16,7 @@ export type QueueResult =
   | FlowRepeated
   | FlowCancelled
   | StepsRecorded
+  | ChildrenAdded
   | JobResumed
   | OutputAppended
   | Popped
@@ -94,6 +95,11 @@ interface StepsRecorded extends Done<'steps-recorded'> {
   /** The position of each step in that flow, in command order. */
   readonly positions: readonly number[];
   readonly suspended: boolean;
+}
+
+interface ChildrenAdded extends Done<'children-added'> {
+  /** Number of the step's children that are published, including earlier ones. */
+  readonly published: number;
 }
 
 interface JobResumed extends Done<'job-resumed'> {

@@ -97,6 +97,7 @@ const ResultCode = {
   stepsRecorded: 62,
   jobResumed: 68,
   outputAppended: 80,
+  childrenAdded: 120,
 } as const;
 
 const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
@@ -211,6 +212,8 @@ export function hashResult(hash: RunningHash, index: number, result: QueueResult
         Number(result.suspended),
         ...result.positions,
       ]);
+    case 'children-added':
+      return addAll(hash, [ResultCode.childrenAdded, result.published]);
     case 'job-resumed':
       return addAll(hash, [ResultCode.jobResumed, result.lease?.deliveries ?? 0]);
     case 'output-appended':

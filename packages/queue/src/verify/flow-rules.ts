@@ -1,4 +1,5 @@
 // Consistency rules for one flow, shared by store verification and restores.
+import { NO_CHILDREN, addChildCounts } from '../state/jobs/children.ts';
 import type { DurableRow, StoredPhase } from '../state/jobs/durable-rows.ts';
 import {
   type FlowRow,
@@ -13,6 +14,7 @@ import {
 import { addPhase } from '../state/jobs/step-revisions.ts';
 import { ensure } from '../store/store-map.ts';
 import type { StepKind } from '../views/job-view.ts';
+import { isCallValid } from './child-rules.ts';
 
 export const isFlowValid = (flow: FlowRow): boolean =>
   failuresOf(flow).cancelled + (flow.phases?.forgotten ?? 0) <= flow.failed &&
@@ -32,12 +34,26 @@ export function checkSteps(number: number, flow: FlowRow, steps: readonly StepRo
       (flow.reservedUntil !== undefined || flow.name === steps.at(-1)?.name) &&
       areDurableStepsValid(flow, steps) &&
       areResultSizesValid(flow, steps) &&
+      areChildCountsValid(flow, steps) &&
       flow.completed === count('completed') &&
       flow.failed === count('dead', 'skipped', 'removed') &&
-      flow.open === steps.filter(isOpenStep).length + Number(flow.job?.isRetained === true),
+      flow.open ===
+        steps.filter(isOpenStep).length +
+          Number(flow.job?.isRetained === true) +
+          Number((flow.children?.open ?? 0) > 0),
     `flow ${number} contradicts its steps`,
   );
   ensure(isGraphValid(steps), `flow ${number} has inconsistent dependencies`);
+}
+
+function areChildCountsValid({ children }: FlowRow, steps: readonly StepRow[]): boolean {
+  const isStep = ({ awaitsKey, deadLinks, settledAs }: StepRow): boolean =>
+    (awaitsKey ?? deadLinks ?? settledAs) === undefined;
+  if (!steps.every((step) => isStep(step) && isCallValid(step))) return false;
+  if (children === undefined) return steps.every(({ call }) => call === undefined);
+  const counted = steps.reduce((sum, step) => addChildCounts(sum, step), NO_CHILDREN);
+  const names = ['total', 'completed', 'failed', 'open'] as const;
+  return names.every((name) => children[name] === counted[name]);
 }
 
 function areResultSizesValid(flow: FlowRow, steps: readonly StepRow[]): boolean {
@@ -55,8 +71,8 @@ const PHASE_RULES: Record<
   StoredPhase,
   { readonly statuses: readonly StepStatus[]; readonly kinds?: readonly StepKind[] }
 > = {
-  pending: { statuses: ['live'], kinds: ['job', 'call', 'signal', 'sleep'] },
-  running: { statuses: ['live'], kinds: ['run'] },
+  pending: { statuses: ['live'], kinds: ['job', 'call', 'calls', 'signal', 'sleep'] },
+  running: { statuses: ['live'], kinds: ['run', 'calls'] },
   retrying: { statuses: ['live'], kinds: ['run'] },
   due: { statuses: ['live'], kinds: ['run'] },
   kept: { statuses: ['completed'], kinds: ['signal'] },
@@ -64,8 +80,8 @@ const PHASE_RULES: Record<
   'timed-out': { statuses: ['completed'], kinds: ['signal'] },
   failed: { statuses: FAILED },
   exhausted: { statuses: ['removed'], kinds: ['run'] },
-  caught: { statuses: ['live', 'completed', ...FAILED], kinds: ['run', 'call'] },
-  forgotten: { statuses: ['removed'], kinds: ['run', 'call', 'signal', 'sleep'] },
+  caught: { statuses: ['live', 'completed', ...FAILED], kinds: ['run', 'call', 'calls'] },
+  forgotten: { statuses: ['removed'], kinds: ['run', 'call', 'calls', 'signal', 'sleep'] },
 };
 
 function isPhaseValid({ status, hasResult }: StepRow, durable: DurableRow): boolean {

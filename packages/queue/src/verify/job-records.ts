@@ -1,8 +1,10 @@
 import { ByteReader } from '../bytes/byte-reader.ts';
 import { countLargeBytes } from '../limits.ts';
+import { isChildPosition } from '../message/child-positions.ts';
 import type { Message } from '../message/message.ts';
 import { RunningHash } from '../results/state-hash.ts';
 import { ATTEMPT, type Attempt } from '../state/jobs/attempts.ts';
+import { toCallId } from '../state/jobs/children.ts';
 import { PAGE_RECORDS_MAX, type PlacedMessage, readPage } from '../state/jobs/completed-page.ts';
 import {
   FLOW_NUMBER_END,
@@ -43,6 +45,7 @@ import { readDelayedRow } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { RowKind, slotPrefix, u64Text } from '../store/keys.ts';
 import { ensure } from '../store/store-map.ts';
+import { countChild, countForwardLinks, isChildValid, weighCounters } from './child-rules.ts';
 import { checkSteps, isFlowValid, isStepValid, needsNotification } from './flow-rules.ts';
 
 /**
@@ -65,6 +68,8 @@ export const FLOW_SUMS = [
   'timers of durable steps',
   'tasks that forget durable steps',
   'bytes of flows',
+  'children of steps',
+  'tasks that admit children',
 ] as const;
 
 export type FlowSum = (typeof FLOW_SUMS)[number];
@@ -213,7 +218,8 @@ export class JobChecker {
     if (kind === 'flow') return this.#takeFlow(FLOW_NUMBER_END - key.number, value);
     if (kind === 'flowTask') return this.#takeTask({ at: key.number, number: key.sequence }, value);
     const id = { flow: key.number, position: key.sequence };
-    return value === undefined ? this.#takeStepPart(id, key.part) : this.#takeStep(id, value);
+    if (value === undefined) return this.#takeStepPart(id, key.part);
+    return isChildPosition(id.position) ? this.#takeChild(id, value) : this.#takeStep(id, value);
   }
 
   #takeFlow(number: number, flow: FlowRow): void {
@@ -323,19 +329,43 @@ export class JobChecker {
     );
   }
 
+  #takeChild(id: StepId, child: StepRow): void {
+    const { flows, topicsCreated } = this.#context;
+    const flow = flows.find(id.flow);
+    const fits = isChildValid(flows, id, child) && (flow !== undefined || !isOpenStep(child));
+    const isKnown = child.topicNumber <= topicsCreated;
+    ensure(fits && isKnown && isStepValid(child), `flow ${id.flow} has an invalid child`);
+    this.#expect('records of flow steps', payloadsOf(child).length - 1);
+    if (flow === undefined) return;
+    this.#expectChildren(
+      countForwardLinks(id, child) - weighCounters(toCallId(id), countChild(child)),
+    );
+    if (this.#isCounted(id.flow)) this.#expect('bytes of flows', -sizeOfStep(id.position, child));
+    if (isOpenStep(child)) this.#checkMessage(id, flow, child);
+  }
+
+  #expectChildren(weight: number): void {
+    this.#context.updateSum(
+      'children of steps',
+      (sum) => (sum + INDEX_SUM_END + weight) % INDEX_SUM_END,
+    );
+  }
+
   #takeStep(id: StepId, step: StepRow): void {
     const { flows, topicsCreated } = this.#context;
     const flow = flows.find(id.flow);
     const fits = flow === undefined ? !isOpenStep(step) : id.position < flow.size;
     const isKnown = id.flow <= flows.record.created && step.topicNumber <= topicsCreated;
     ensure(fits && isKnown && isStepValid(step), `flow ${id.flow} has an invalid step`);
-    this.#expect('records of flow steps', payloadsOf(step).length);
+    this.#expect('records of flow steps', payloadsOf(step).length + (step.call?.published ?? 0));
     if (flow === undefined) {
       if (this.#isNextToDelete(id)) this.#expect('tasks that delete flows', 1);
       return;
     }
     this.#expect('records of flow steps', -1);
     if (this.#isCounted(id.flow)) this.#expect('bytes of flows', -sizeOfStep(id.position, step));
+    if (step.call !== undefined) this.#expectChildren(weighCounters(id, step.call));
+    if (step.call?.isAdmitting) this.#context.updateSum('tasks that admit children', () => 1);
     if (step.timer !== undefined) this.#expect('timers of durable steps', 1);
     if (flow.job !== undefined && id.position > 0) this.#checkName(id);
     const isRetained = id.position === 0 && flow.job?.isRetained === true;
@@ -377,7 +407,7 @@ export class JobChecker {
       : own?.flow === id.flow && own.position === id.position && own.name === name;
     // A durable job can also be a step of another flow, which then decides whether the job waits.
     const mayWait = isJob ? own !== undefined : step.runAnyway && failuresOf(flow).hold !== 'none';
-    const mustWait = isLive && (step.waitingFor > 0 || isSuspended);
+    const mustWait = isLive && (step.waitingFor > 0 || isSuspended || step.awaitsKey === true);
     ensure(
       isOwn && record.name === topic && (waits === mustWait || (waits && mayWait)),
       `step "${name}" of flow ${id.flow} contradicts its message`,
@@ -399,6 +429,7 @@ export class JobChecker {
       return this.#expect('tasks that release flow steps', flows.find(task.flow) ? -1 : 0);
     if (task.kind === 'timer' || task.kind === 'wake')
       return this.#expect('timers of durable steps', -1);
+    if (task.kind === 'admit') return this.#context.updateSum('tasks that admit children', () => 0);
     if (task.kind !== 'notify' && task.kind !== 'scan') return;
     const verb = task.kind === 'notify' ? 'notify' : 'end';
     this.#context.updateSum(`tasks that ${verb} flow steps`, () => 0);

@@ -48,6 +48,10 @@ export interface FlowsView {
   forgottenBy(flow: number, topic: string, name: string): number[] | undefined;
   /** Returns a step by its zero-based position in the flow. */
   step(flow: number, position: number): FlowStep | undefined;
+  /** Returns the position of the `calls` step that the handler of `topic` knows as `name`. */
+  findCall(flow: number, topic: string, name: string): number | undefined;
+  /** Returns a child of the `calls` step at `position` as the handler gets it. */
+  child(flow: number, position: number, index: number): Child | undefined;
   /** Returns the result of a completed step as JSON text. */
   result(flow: number, position: number): Buffer | undefined;
   /** Returns the signal queues of a job that are not empty. */
@@ -86,6 +90,33 @@ export interface Flow {
   readonly homeTopic?: string;
   /** The numbers of up to `OUTPUT_TOPICS_MAX` topics that the job has left as its `homeTopic`, oldest first. */
   readonly formerHomes?: readonly number[];
+  /** Set once a durable job has recorded a `call` or a `calls` step with `wideCalls`. */
+  readonly children?: ChildCounts;
+}
+
+/** Counts the children of all steps of a job. */
+export interface ChildCounts {
+  /** Number of children, including those that are not published yet. */
+  readonly total: number;
+  readonly completed: number;
+  /** Number of children that are dead letters or were removed without completing. */
+  readonly failed: number;
+  /** Number of the children of `calls` steps that are live or dead. */
+  readonly open: number;
+}
+
+/** Describes the children of one `calls` step. */
+export interface CallChildren extends Omit<ChildCounts, 'open'> {
+  readonly topic: string;
+  readonly published: number;
+  readonly settle?: true;
+  /** The child that the step has failed with. The step then has the message and the reason of that child. */
+  readonly failedIndex?: number;
+}
+
+export interface Child extends FlowStep {
+  /** The result of a completed child as JSON text. */
+  readonly result: Buffer | undefined;
 }
 
 /** What a flow can be found by. The flow of a durable job has the values of the job's message. */
@@ -97,7 +128,7 @@ export interface FlowIdentity {
 }
 
 /** The index of each kind is stored on disk. The step at position 0 is the `job` itself. */
-export const STEP_KINDS = ['job', 'run', 'call', 'signal', 'sleep'] as const;
+export const STEP_KINDS = ['job', 'run', 'call', 'signal', 'sleep', 'calls'] as const;
 export type StepKind = (typeof STEP_KINDS)[number];
 
 /** The states of a durable step. See `docs/internals/queue-rules.md#step-phases`. The index of each is stored on disk. */
@@ -197,9 +228,11 @@ export interface FlowStep {
   /** The ID that the step was published with, if it has been redriven or moved since. */
   readonly original?: JobId;
   readonly durable?: DurableStep;
+  /** Set for a `calls` step. It changes without a new revision. */
+  readonly children?: CallChildren;
   /** The queue from which a wait takes its signal. */
   readonly queue?: string | undefined;
-  /** A durable step without a message is `waiting`, `completed` or, if it failed, `removed`. It has the job's topic. */
+  /** A durable step without a message is `waiting`, `completed` or, if it failed, `removed`. It has the job's topic. See also `CallChildren.failedIndex`. */
   readonly state: MessageState | 'removed';
   /** The positions of the step's dependencies. */
   readonly after: readonly number[];
@@ -208,7 +241,7 @@ export interface FlowStep {
   readonly reason: string | undefined;
   /** The size of the step's result, if it exceeds `RESULT_BYTES_MAX`. */
   readonly largeResultBytes?: number | undefined;
-  /** Set if a child has completed with a result that exceeded its parent's `JOB_RESULTS_BYTES_MAX`. */
+  /** Set if a child has completed with a result that exceeded `JOB_RESULTS_BYTES_MAX` or `CHILD_RESULTS_BYTES_MAX`. */
   readonly resultDropped?: true | undefined;
   /** The progress of a live or dead step as JSON text. */
   readonly progress: Buffer | undefined;

@@ -14,6 +14,8 @@ import {
   countAwaited,
   exceedsTotal,
   failStep,
+  followChildren,
+  isCallStep,
   giveOutcome,
   ownStepOf,
   setStatus,
@@ -40,6 +42,7 @@ import {
 import { suspend } from './suspending.ts';
 import type { ReferenceTopic } from './topic.ts';
 import { deduplicate, findHolder } from './unique-jobs.ts';
+import { checkCalls, newCall } from './wide-calls.ts';
 
 interface Job {
   readonly topic: ReferenceTopic;
@@ -168,10 +171,11 @@ const mustWait = (handler: WithFlow<Handler>, updates: readonly StepUpdate[]): b
   countAwaited(handler.flow) > 0 &&
   updates.every(
     (each) =>
-      each.kind === 'run' ||
-      each.failure !== undefined ||
-      findStep(handler, each)?.durable.order === 0,
+      each.kind === 'run' || each.failure !== undefined || isAwaited(findStep(handler, each)),
   );
+
+const isAwaited = (step: DurableModelStep | undefined): boolean =>
+  step?.durable.order === 0 && step.call?.needsHandler !== true;
 
 function recorded(
   handler: WithFlow<Handler>,
@@ -260,9 +264,11 @@ function admit(
   handler: Handler,
   updates: readonly Update[],
 ): Refused | undefined {
-  for (const { kind, name, child } of updates) {
+  for (const { kind, name, child, children } of updates) {
     const known = findStep(handler, { kind, name });
-    if (known ? known.durable.kind !== kind : kind === 'call' && !child)
+    const isOther =
+      known?.durable.kind !== kind || (children && children.total !== known.call?.total);
+    if (known ? isOther : (kind === 'call' && !child) || (kind === 'calls' && !children))
       return { ...refused('step-conflict'), step: name };
   }
   const added = updates.filter((each) => !findStep(handler, each));
@@ -272,6 +278,8 @@ function admit(
   if (refusal !== undefined) return refusal;
   const stored = updates.filter((each) => isProgress(handler, each));
   if (exceedsTotal(handler.flow, stored)) return refused('results-too-large');
+  const tooLarge = checkCalls(state, added);
+  if (tooLarge !== undefined) return tooLarge;
   const children = admitSteps(
     state,
     added.flatMap(({ child, duplicateOf }) => (child && !duplicateOf ? child : [])),
@@ -318,7 +326,7 @@ export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: U
 export function startStep(
   state: ReferenceState,
   job: WithFlow<Job>,
-  { name, kind, durationMs, child, duplicateOf, queue }: Update,
+  { name, kind, durationMs, child, children, duplicateOf, queue }: Update,
 ): DurableModelStep {
   const { flow } = job;
   const until = kind === 'run' || durationMs === undefined ? undefined : state.at + durationMs;
@@ -327,6 +335,12 @@ export function startStep(
   if (flow.job?.generation) step.durable.generation = flow.job.generation;
   flow.job?.calls.push(step);
   if (until !== undefined) enterPhase(state, step, 'pending');
+  if (flow.job && (child ?? children) && has(state, 'wideCalls')) flow.job.countsChildren = true;
+  if (children !== undefined) {
+    step.call = newCall(children);
+    flow.topics.add(children.topic);
+  }
+  if (isCallStep(step)) followChildren(state, step);
   const target = state.topics.find((topic) => topic.name === child?.topic);
   if (child === undefined || target === undefined) return step;
   step.topic = target;

@@ -1,19 +1,43 @@
 // Records how the messages of flows end. The dependents learn of it later, through the tasks that `flows.ts` runs.
 import { has } from '@rrmq/contract/features';
 import {
+  CHILD_RESULTS_BYTES_MAX,
   JOB_RESULTS_BYTES_MAX,
   JOB_STEPS_MAX,
   OUTPUT_BYTES_MAX,
   RESULT_BYTES_MAX,
 } from '../../src/limits.ts';
+import {
+  isChildPosition,
+  toCallPosition,
+  toChildIndex,
+} from '../../src/message/child-positions.ts';
 import { messageId } from '../../src/results/result.ts';
 import type { FlowState, StepPhase } from '../../src/views/job-view.ts';
 import type { Delay, MessageStatus, ModelMessage } from './model-message.ts';
-import type { DurableModelStep, FlowTask, ModelFlow, ModelStep, ReferenceState } from './state.ts';
+import type {
+  CallStep,
+  DurableModelStep,
+  FlowTask,
+  ModelFlow,
+  ModelStep,
+  ReferenceState,
+} from './state.ts';
+
+export const stepAt = (flow: ModelFlow | undefined, position: number): ModelStep | undefined =>
+  isChildPosition(position)
+    ? flow?.steps[toCallPosition(position)]?.call?.children[toChildIndex(position)]
+    : flow?.steps[position];
+
+/** Returns the steps of a flow, each followed by its children. */
+export const listWithChildren = ({ steps }: ModelFlow): ModelStep[] =>
+  steps.flatMap((step) => [step, ...(step.call?.children ?? [])]);
+
+export const isCallStep = (step: ModelStep): step is CallStep => step.call !== undefined;
 
 export function stepOf({ flows }: ReferenceState, held: ModelMessage): ModelStep | undefined {
   const { step } = held.message.job ?? {};
-  const found = step && flows.get(step.flow)?.steps[step.position];
+  const found = step && stepAt(flows.get(step.flow), step.position);
   return found?.isForgotten ? undefined : found;
 }
 
@@ -38,12 +62,16 @@ export const hasMessage = ({ durable }: ModelStep): boolean =>
 export const isDurable = (step: ModelStep): step is DurableModelStep => step.durable !== undefined;
 
 export const isDeadChild = ({ durable, status }: ModelStep): boolean =>
-  status === 'dead' && durable?.kind === 'call' && durable.phase !== 'caught';
+  status === 'dead' &&
+  (durable?.kind === 'call' || durable?.kind === 'calls') &&
+  durable.phase !== 'caught';
 
 /** Counts the steps of a job that end without its handler, which are timers, waits and live children. */
 export const countAwaited = ({ job }: ModelFlow): number =>
-  job?.calls.filter(({ status, durable }) =>
-    durable.kind === 'run' ? durable.phase === 'retrying' : status === 'live',
+  job?.calls.filter(({ status, durable, call }) =>
+    durable.kind === 'run'
+      ? durable.phase === 'retrying'
+      : status === 'live' && !call?.needsHandler,
   ).length ?? 0;
 
 export const hasDeadChildren = (state: ReferenceState, held: ModelMessage): boolean =>
@@ -92,10 +120,14 @@ export const exceedsTotal = (
   ) > JOB_RESULTS_BYTES_MAX;
 
 export function completeStep(state: ReferenceState, step: ModelStep, result?: Buffer): void {
-  if (exceedsTotal(step.flow, [{ result }])) {
+  const results = [...(step.parent?.call.children ?? []), { result }];
+  const bytes = results.reduce((sum, each) => sum + (each.result?.length ?? 0), 0);
+  if (step.parent ? bytes > CHILD_RESULTS_BYTES_MAX : exceedsTotal(step.flow, [{ result }])) {
+    const excess = step.parent
+      ? 'the results of the call would exceed 256 MiB'
+      : "the job's results would exceed 64 MiB";
     step.resultDropped = true;
-    step.reason =
-      "The child completed, but its result was dropped because the job's results would exceed 64 MiB.";
+    step.reason = `The child completed, but its result was dropped because ${excess}.`;
     return setStatus(state, step, 'removed');
   }
   [step.result, step.reason] = [result, undefined];
@@ -136,6 +168,7 @@ export function setStatus(
   cause?: Cause,
 ): void {
   const { flow, status: before } = step;
+  if (step.parent !== undefined) return setChildStatus(state, step.parent, step, status);
   if (has(state, 'flowOutcomes')) countFailure(step, status, cause);
   step.status = status;
   step.wasCancelled ||= before === 'live' && cause === 'cancel';
@@ -204,7 +237,8 @@ function updateJob(state: ReferenceState, own: ModelStep, before: Status, cause?
   const [, step] = steps;
   if (step === undefined) return;
   if (job.isSuspended && !job.forgetting) queueTask(state, { at, kind: 'redrive-children', step });
-  if (!isOpen(own) && steps.some(isOpen)) queueTask(state, { at, kind: 'close', step });
+  if (!isOpen(own) && listWithChildren(own.flow).some(isOpen))
+    queueTask(state, { at, kind: 'close', step });
 }
 
 const PHASES_OF_MESSAGES: Record<Status, StepPhase> = {
@@ -224,6 +258,76 @@ function updateChild(state: ReferenceState, step: DurableModelStep, before: Stat
   else if (durable.phase === 'pending') {
     giveOutcome(state, step, phase);
     if (own && phase === 'completed' && step.hasFailed && !flow.steps.some(isDeadChild))
+      queueTask(state, { at: state.at, kind: 'redrive-parent', step: own });
+  }
+}
+
+/** Applies a change of a child's message to its `calls` step. */
+function setChildStatus(
+  state: ReferenceState,
+  step: CallStep,
+  child: ModelStep,
+  status: Status,
+): void {
+  const { call } = step;
+  const hasEnded = child.status === 'live' && status !== 'live';
+  const settledReason = child.status === 'dead' ? call.settled.get(child) : undefined;
+  if (settledReason !== undefined) call.keptReasons.set(child, settledReason);
+  child.status = status;
+  if (hasEnded) child.awaitsKey = false;
+  call.dead = [
+    ...call.dead.filter((each) => each !== child),
+    ...(status === 'dead' ? [child] : []),
+  ];
+  if (status === 'removed') call.firstRemoved ??= child;
+  followChildren(state, step, hasEnded);
+}
+
+/** Updates a `calls` step after a change of its children. */
+export function followChildren(state: ReferenceState, step: CallStep, hasEnded = false): void {
+  const { call, durable } = step;
+  const live = call.children.filter(({ status }) => status === 'live');
+  const waiting = live.filter(({ awaitsKey }) => awaitsKey);
+  if (waiting.length > 0 && (hasEnded || waiting.length === live.length) && !call.isAdmitting) {
+    call.isAdmitting = true;
+    queueTask(state, { at: state.at, kind: 'admit', step });
+  }
+  if (durable.phase !== 'completed' && durable.phase !== 'caught') deriveCall(state, step);
+  setStatus(state, step, step.status);
+}
+
+/** Gives a `calls` step the status that follows from its children. */
+export function deriveCall(state: ReferenceState, step: CallStep): void {
+  const { call } = step;
+  const hasAny = (wanted: Status): boolean => call.children.some(({ status }) => status === wanted);
+  const neededHandler = call.needsHandler;
+  const isComplete = call.children.length === call.total;
+  call.needsHandler = !isComplete && step.status === 'live' && !hasAny('live');
+  if (call.needsHandler && !neededHandler) wakeFor(state, step);
+  if (!isComplete) return;
+  const settling: Status[] = call.hasEscaped ? ['live', 'dead'] : ['live'];
+  const deciding: Status[] = call.settle ? settling : ['dead', 'removed', 'live'];
+  const status = deciding.find(hasAny) ?? 'completed';
+  if (call.settle && step.status === 'live' && status !== 'live')
+    call.settled = new Map(call.dead.map((child) => [child, child.reason ?? '']));
+  setCallPhase(state, step, status, PHASES_OF_MESSAGES[status]);
+}
+
+export function setCallPhase(
+  state: ReferenceState,
+  step: CallStep,
+  status: Status,
+  phase: StepPhase,
+): void {
+  const { durable, flow, hasFailed: hasFinished } = step;
+  const [own] = flow.steps;
+  step.status = status;
+  step.hasFailed ||= status !== 'live';
+  if (status === 'live') clearOutcome(step, phase);
+  else if (durable.order > 0) durable.phase = phase;
+  else {
+    giveOutcome(state, step, phase);
+    if (own && status === 'completed' && hasFinished && !flow.steps.some(isDeadChild))
       queueTask(state, { at: state.at, kind: 'redrive-parent', step: own });
   }
 }
@@ -260,7 +364,7 @@ function listPercentages({ job, output }: ModelFlow): number[] {
 
 function wakeFor(state: ReferenceState, { durable, status, flow }: DurableModelStep): void {
   const [own] = flow.steps;
-  const isCompletedChild = durable.kind === 'call' && status === 'completed';
+  const isCompletedChild = ['call', 'calls'].includes(durable.kind) && status === 'completed';
   const at = state.at + (isCompletedChild ? 20 * countAwaited(flow) : 0);
   if (!own || !flow.job?.isSuspended || at >= (findTask(state, 'wake', own)?.at ?? Infinity))
     return;
@@ -276,13 +380,14 @@ export function endRetention(state: ReferenceState, flow: ModelFlow | undefined)
 }
 
 function deleteIfDone(state: ReferenceState, flow: ModelFlow): void {
-  if (flow.steps.some(isOpen) || flow.job?.isRetained === true) return;
+  const all = listWithChildren(flow);
+  if (all.some(isOpen) || flow.job?.isRetained === true) return;
   const task = {
     at: Math.max(state.at + flow.retentionMs, flow.reservedUntil),
     kind: 'delete',
     flow,
   } as const;
-  for (let left = flow.steps.length; left > 0; left -= 1) queueTask(state, task);
+  for (let left = all.length; left > 0; left -= 1) queueTask(state, task);
 }
 
 /** Reports the completion or the first failure of a step. A dependent never waits again, so later failures do not matter. */

@@ -1,4 +1,7 @@
 import type {
+  CallChildren,
+  Child,
+  ChildCounts,
   DurableStep,
   Flow,
   FlowState,
@@ -6,10 +9,10 @@ import type {
   FlowsView,
 } from '../../src/views/job-view.ts';
 import type { OutputEvent, OutputSummary, OutputsView } from '../../src/views/output-view.ts';
-import { countSteps, hasMessage, isLarge, isOpen, stateOf } from './flow-steps.ts';
+import { countSteps, hasMessage, isCallStep, isLarge, isOpen, stateOf } from './flow-steps.ts';
 import { listFormerHomes } from './portable-steps.ts';
 import { stepsFrom } from './reruns.ts';
-import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
+import type { CallStep, ModelFlow, ModelStep, ReferenceState } from './state.ts';
 
 /** The queries whose answers follow from the replicated state alone. */
 export interface StoredFlows extends Omit<FlowsView, 'snapshot' | 'recent' | 'positions'> {
@@ -27,6 +30,7 @@ type ListedFlow = Omit<Flow, 'revision'> & {
     readonly position: number;
     readonly durable: Partial<DurableStep>;
     readonly result: Buffer | undefined;
+    readonly listed: readonly (Child | undefined)[];
   })[];
 };
 
@@ -39,7 +43,12 @@ export function listFlows(flows: StoredFlows): ListedFlow[] {
     steps: flows.positions(flow.number).map((position) => {
       const { durable, ...step } = flows.step(flow.number, position) ?? {};
       const { revision: _stepRevision, ...shared } = durable ?? {};
-      return { ...step, position, durable: shared, result: flows.result(flow.number, position) };
+      const length = flows.step(flow.number, position)?.children?.published ?? 0;
+      const listed = Array.from({ length }, (_, index) =>
+        flows.child(flow.number, position, index),
+      );
+      const result = flows.result(flow.number, position);
+      return { ...step, position, durable: shared, result, listed };
     }),
   }));
 }
@@ -77,10 +86,58 @@ function describeFlow(flow: ModelFlow): Flow {
     ...(flow.output && { hasOutput: true }),
     ...(job?.generation !== undefined && { generation: job.generation }),
     ...(job?.home && { homeTopic: job.home.latest, formerHomes: listFormerHomes(job.home) }),
+    ...(job?.countsChildren && { children: countChildren(job.calls) }),
   };
 }
 
-function describeStep({ topics }: ReferenceState, step: ModelStep): FlowStep {
+function countChildren(steps: readonly ModelStep[]): ChildCounts {
+  const single = steps.filter(({ durable }) => durable?.kind === 'call');
+  const many = steps.flatMap(({ call }) => call?.children ?? []);
+  const all = [...single, ...many];
+  return {
+    total: steps.reduce((sum, { call }) => sum + (call?.total ?? 0), single.length),
+    completed: all.filter(({ status }) => status === 'completed').length,
+    failed: all.filter(({ status }) => status === 'dead' || status === 'removed').length,
+    open: many.filter(isOpen).length,
+  };
+}
+
+function describeCall(state: ReferenceState, step: CallStep): FlowStep {
+  const { call, status } = step;
+  const { open: _open, ...counts } = countChildren([step]);
+  const published = call.children.length;
+  const children: CallChildren = {
+    ...counts,
+    topic: call.topic,
+    published,
+    ...(call.settle && { settle: true }),
+  };
+  const hasFailed = (status === 'dead' || status === 'removed') && published === call.total;
+  const failed = hasFailed ? (!call.settle && call.firstRemoved) || call.dead[0] : undefined;
+  const own = describeMessage(state, step);
+  if (failed === undefined)
+    return { ...own, children, state: status === 'dead' ? 'removed' : own.state };
+  const failedIndex = call.children.indexOf(failed);
+  return {
+    ...own,
+    ...describeMessage(state, failed),
+    progress: undefined,
+    children: { ...children, failedIndex },
+  };
+}
+
+function describeChild(state: ReferenceState, { call, status }: CallStep, child: ModelStep): Child {
+  const reason = status === 'live' ? undefined : call.settled.get(child);
+  const current = describeMessage(state, child);
+  if (reason === undefined) return { ...current, result: child.result };
+  const { largeResultBytes: _bytes, resultDropped: _dropped, ...message } = current;
+  return { ...message, state: 'dead', reason, progress: undefined, result: undefined };
+}
+
+const describeStep = (state: ReferenceState, step: ModelStep): FlowStep =>
+  isCallStep(step) ? describeCall(state, step) : describeMessage(state, step);
+
+function describeMessage({ topics }: ReferenceState, step: ModelStep): FlowStep {
   const { name, topic, held, after, runAnyway, reason, status, original, durable } = step;
   const exists = isOpen(step) && hasMessage(step) && topics.includes(topic);
   const ended = status === 'completed' ? status : 'removed';
@@ -135,6 +192,18 @@ export function flowsViewOf(state: ReferenceState): StoredFlows {
     step(flow, position) {
       const step = stepAt(flow, position);
       return step && !step.isForgotten ? describeStep(state, step) : undefined;
+    },
+    findCall(flow, topic, name) {
+      const { steps = [] } = state.flows.get(flow) ?? {};
+      const position = steps.findIndex(
+        (step) => step.call && step.name === name && step.durable?.recordedIn === topic,
+      );
+      return position === -1 ? undefined : position;
+    },
+    child(flow, position, index) {
+      const step = stepAt(flow, position);
+      const child = step?.call?.children[index];
+      return child?.parent && describeChild(state, child.parent, child);
     },
     result: (flow, position) => stepAt(flow, position)?.result,
     unreadSignals: (flow) =>

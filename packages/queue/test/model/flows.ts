@@ -2,8 +2,10 @@ import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../../src/commands/flows.ts';
 import type { PlainCommand } from '../../src/commands/plain-commands.ts';
 import type { Signal } from '../../src/commands/signal.ts';
-import { FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
+import { CHILD_COST, FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
+import { toChildPosition } from '../../src/message/child-positions.ts';
 import { type QueueResult, heldByDeadLetter, refused } from '../../src/results/result.ts';
+import { hasRoom, waitForKey } from './admitted-children.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
@@ -12,8 +14,10 @@ import {
   countSteps,
   endRetention,
   findTask,
+  followChildren,
   giveOutcome,
   hasMessage,
+  isCallStep,
   isDeadChild,
   isDurable,
   isHeld,
@@ -24,6 +28,8 @@ import {
   removeStep,
   setStatus,
   stateOf,
+  stepAt,
+  stepOf,
   trackFailures,
 } from './flow-steps.ts';
 import { delayIn, statusOf } from './new-messages.ts';
@@ -33,6 +39,7 @@ import { redriveStep } from './reruns.ts';
 import { note } from './settling.ts';
 import { countUnread } from './signal-queues.ts';
 import {
+  type CallStep,
   type FlowTask,
   type ModelFlow,
   type ModelStep,
@@ -121,6 +128,9 @@ export function cancelFlow(state: ReferenceState, command: CancelFlow): QueueRes
     cancelled += 1;
   }
   if (flow.failures && cancelled > 0) flow.failures = { faults: 0, cancelled: before + cancelled };
+  const [own, step] = flow.steps;
+  if (step && own?.status === 'completed' && flow.steps.some(hasOpenChildren))
+    queueTask(state, { at: state.at, kind: 'cancel-children', step });
   if (has(state, 'durableSteps')) runFlowTasks(state);
   return { ok: true, kind: 'flow-cancelled', cancelled };
 }
@@ -252,26 +262,99 @@ const isActive = (step: ModelStep): boolean =>
 function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: ModelStep }>): void {
   const { kind, step } = task;
   const { number, steps, job } = step.flow;
-  const [own, next] = [steps[0], steps[steps.indexOf(step) + 1]];
+  const [own] = steps;
   if (!state.flows.has(number) || own === undefined || job === undefined) return;
   if (kind === 'redrive-children' && own.status !== 'live') return;
   if (kind === 'forget' && job.forgetting === undefined) return;
-  if (next && (kind === 'close' || kind === 'redrive-children' || kind === 'forget'))
+  if (kind === 'admit') return admitChildren(state, task);
+  if (kind === 'forget' && job.forgetting?.has(step) && isCallStep(step) && step.call.children[0]) {
+    state.flowTasks.unshift(task);
+    return forgetLastChild(state, step);
+  }
+  const closes = kind === 'close' || kind === 'cancel-children';
+  const cancels = closes && (kind === 'cancel-children' || own.status !== 'completed');
+  const redrives =
+    kind === 'redrive-children' && (step.parent ? step.status === 'dead' : isDeadChild(step));
+  const next = findNext(step, redrives || (cancels && hasOpenChildren(step)));
+  if (next && (closes || kind === 'redrive-children' || kind === 'forget'))
     state.flowTasks.unshift({ ...task, step: next });
   const exists = state.topics.includes(step.topic);
   if (kind === 'timer' && isDurable(step) && !isHeld(state, step)) fireTimer(state, step);
   if (kind === 'forget' && job.forgetting?.has(step)) forget(state, step);
   else if (kind === 'forget') reopenIfUndone(state, step);
-  if (kind === 'close' && isOpen(step))
-    closeStep(state, step, exists && own.status !== 'completed');
+  if (closes && isOpen(step)) closeStep(state, step, exists && cancels);
   if (kind === 'redrive-parent' && exists && own.isSkipped) redriveStep(state, own);
-  if (kind === 'redrive-children' && exists && isDeadChild(step)) redriveStep(state, step);
+  if (redrives && step.parent) state.spent.steps += CHILD_COST - 1;
+  if (redrives && exists && hasMessage(step)) redriveStep(state, step);
   if (kind === 'wake' || (kind === 'redrive-children' && !next)) wake(state, own);
   if (kind !== 'forget' || next) return;
   job.forgetting = undefined;
   if (steps[1] && steps.some(isDeadChild))
     state.flowTasks.unshift({ ...task, kind: 'redrive-children', step: steps[1] });
   else wake(state, own);
+}
+
+const hasOpenChildren = ({ call }: ModelStep): boolean => call?.children.some(isOpen) === true;
+
+/** Returns the step after `step`, which is its first child if `entersChildren` is set. */
+function findNext(step: ModelStep, entersChildren: boolean): ModelStep | undefined {
+  const { flow, parent, call } = step;
+  const siblings = parent?.call.children ?? [];
+  const child = parent ? siblings[siblings.indexOf(step) + 1] : call?.children[0];
+  return (
+    ((parent ?? entersChildren) && child) || flow.steps[flow.steps.indexOf(parent ?? step) + 1]
+  );
+}
+
+function findPosition(step: ModelStep): number {
+  const { flow, parent } = step;
+  const position = flow.steps.indexOf(parent ?? step);
+  return parent ? toChildPosition(position, parent.call.children.indexOf(step)) : position;
+}
+
+/** Starts the children that wait for their key, in order. */
+function admitChildren(state: ReferenceState, task: Extract<FlowTask, { step: ModelStep }>): void {
+  const { step } = task;
+  if (!isCallStep(step)) return;
+  const { call } = step;
+  // The caller adds the cost of the task itself afterward.
+  state.spent.steps += 1;
+  let isOver = true;
+  while (isOver && call.children.some(({ awaitsKey }) => awaitsKey)) {
+    const child = call.children[call.awaitingFrom];
+    if (child === undefined || (child.awaitsKey && !admitChild(state, step, child))) break;
+    call.awaitingFrom += 1;
+    state.spent.steps += 1;
+    isOver = hasBudget(state);
+  }
+  state.spent.steps -= 1;
+  if (isOver) call.isAdmitting = false;
+  else state.flowTasks.unshift(task);
+}
+
+function admitChild(state: ReferenceState, step: CallStep, child: ModelStep): boolean {
+  const { topic, held } = child;
+  const exists = state.topics.includes(topic);
+  if (exists) charge(state, topic, held);
+  if (exists && !hasRoom(state, step, topic, held.message.key)) return false;
+  child.awaitsKey = false;
+  state.spent.steps += CHILD_COST - 1;
+  if (exists) topic.heldKeys.track(state, held);
+  if (ownStepOf(state, held)?.flow.job?.isSuspended !== true) endWait(state, child);
+  return true;
+}
+
+function forgetLastChild(state: ReferenceState, step: CallStep): void {
+  const { call } = step;
+  const child = call.children.at(-1);
+  state.spent.steps += FORGOTTEN_STEP_COST - 1;
+  if (child && isOpen(child)) {
+    if (state.topics.includes(child.topic)) cancel(state, child.topic, child.held);
+    else removeStep(state, child, 'was deleted with its topic');
+  }
+  call.children.pop();
+  if (call.firstRemoved === child) call.firstRemoved = undefined;
+  followChildren(state, step);
 }
 
 /** Makes a job ready if it is suspended. `own` is its step in its own flow. */
@@ -288,7 +371,9 @@ export function wake(state: ReferenceState, own: ModelStep): void {
   const hasRun = own.held.status.state === 'waiting' && own.held.deliveries > 0;
   if (has(state, 'freeResumes') && hasRates && hasRun && !mayRetry)
     own.topic.freeResumes.add(own.held);
-  endWait(state, own);
+  const { topic, held } = own;
+  if (!stepOf(state, held)?.awaitsKey) endWait(state, own);
+  else if (held.status.state === 'waiting') topic.move(held, waitForKey(held.status.delay));
 }
 
 function forget(state: ReferenceState, step: ModelStep): void {
@@ -300,6 +385,7 @@ function forget(state: ReferenceState, step: ModelStep): void {
   cancelTask(state, 'timer', step);
   flow.output?.supersede(step);
   [step.isForgotten, step.status, step.result] = [true, 'removed', undefined];
+  step.call = undefined;
   if (hasChild) cancel(state, topic, held);
 }
 
@@ -314,9 +400,11 @@ function reopenIfUndone(state: ReferenceState, step: ModelStep): void {
 }
 
 function closeStep(state: ReferenceState, step: ModelStep, cancelsChild: boolean): void {
+  if (step.call && step.call.children.length === step.call.total) return;
+  if (step.parent && cancelsChild) state.spent.steps += CHILD_COST - 1;
   if (isDurable(step) && !hasMessage(step)) {
     step.reason = 'The job ended first.';
-    if (step.durable.phase === 'due') step.durable.phase = 'failed';
+    if (step.durable.order > 0) step.durable.phase = 'failed';
     else giveOutcome(state, step, 'failed');
     setStatus(state, step, 'removed', 'cancel');
   } else if (cancelsChild) cancel(state, step.topic, step.held);
@@ -329,12 +417,13 @@ function closeStep(state: ReferenceState, step: ModelStep, cancelsChild: boolean
 function scan(state: ReferenceState, task: TaskOf<'scan'>): boolean {
   const flow = [...state.flows.values()].findLast(({ number }) => number <= task.flow);
   if (flow === undefined) return false;
-  const { number, steps } = flow;
+  const { number } = flow;
   const position = number === task.flow ? task.position : 0;
-  if (position + 1 < steps.length && (flow.job || stateOf(flow) !== 'completed'))
-    state.flowTasks.unshift({ ...task, flow: number, position: position + 1 });
+  const step = stepAt(flow, position);
+  const next = step && findNext(step, hasOpenChildren(step));
+  if (next && (flow.job || stateOf(flow) !== 'completed'))
+    state.flowTasks.unshift({ ...task, flow: number, position: findPosition(next) });
   else if (number > 1) state.flowTasks.unshift({ ...task, flow: number - 1, position: 0 });
-  const step = steps[position];
   const at = step?.durable?.until;
   if (
     at !== undefined &&

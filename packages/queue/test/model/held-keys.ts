@@ -77,6 +77,10 @@ export class HeldKeys {
 
   /** Tracks a message that is about to be added, if it is a descendant. */
   add(state: Flows, held: ModelMessage): void {
+    if (held.status.state !== 'waiting' || !held.status.isUntracked) this.track(state, held);
+  }
+
+  track(state: Flows, held: ModelMessage): void {
     const { key } = held.message;
     const ancestors = listParentClaims(state, held)
       .filter((claim) => claim.topic === this.#topic && claim.key === key)

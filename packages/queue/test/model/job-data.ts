@@ -23,7 +23,13 @@ function sizeOfStep(step: ModelStep): number {
   if (step.isForgotten) return STEP_OVERHEAD_BYTES;
   const reasons = durable?.attempts?.map((attempt) => attempt.reason) ?? [];
   const overhead = STEP_OVERHEAD_BYTES + (flow.steps[0] === step ? FLOW_OVERHEAD_BYTES : 0);
-  return overhead + sizeOfAll([name, reason, result, durable?.error, ...spares, ...reasons]);
+  const children = sum(step.call?.children.map(sizeOfStep) ?? []);
+  const kept = step.parent?.call.keptReasons.get(step);
+  return (
+    overhead +
+    children +
+    sizeOfAll([name, reason, kept, result, durable?.error, ...spares, ...reasons])
+  );
 }
 
 function sizeOfFlow({ steps, output, job }: ModelFlow): number {

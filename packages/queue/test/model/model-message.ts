@@ -49,6 +49,8 @@ interface Waiting {
   readonly blocks?: boolean;
   /** Whether the topic's time to live starts when the wait ends. */
   readonly startsTtl?: boolean;
+  /** Whether the message is a new child that its key does not track yet. */
+  readonly isUntracked?: boolean;
 }
 
 interface Delayed {

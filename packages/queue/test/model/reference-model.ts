@@ -61,6 +61,7 @@ import { signal } from './signalling.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
 import { ReferenceTopic } from './topic.ts';
+import { addChildren } from './wide-calls.ts';
 
 /**
  * The simplest possible implementation of `docs/internals/queue-rules.md`, for comparison in tests. It cannot read
@@ -315,6 +316,8 @@ export class ReferenceModel {
       }
       case 'record-steps':
         return recordSteps(state, topic, command);
+      case 'add-children':
+        return addChildren(state, topic, command);
       case 'resume-job':
         return resumeJob(state, topic, command);
       case 'signal':

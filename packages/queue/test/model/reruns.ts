@@ -8,9 +8,11 @@ import {
   withLinks,
 } from '../../src/message/job-fields.ts';
 import { type Refused, refused } from '../../src/results/result.ts';
+import { mustAwaitKey, waitForKey } from './admitted-children.ts';
 import { charge } from './budget.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
+  followChildren,
   hasDeadChildren,
   ownStepOf,
   queueTask,
@@ -57,7 +59,10 @@ export function rerun(
   const counted = has(state, 'stableIds') && countRerun(from, held, isFailure);
   const links = original && { ...first, ...fields?.links, original, ...counted };
   const job = links ? withLinks(fields, links) : fields;
-  const added = to.addAgain({ ...held.message, job }, state.at, ageMs, statusAfter(state, held));
+  const child = stepOf(state, held);
+  const awaitsKey = child?.parent && mustAwaitKey(state, child.parent, to, held.message.key);
+  const status = statusAfter(state, held, awaitsKey);
+  const added = to.addAgain({ ...held.message, job }, state.at, ageMs, status);
   if (hasBegun(state, held)) setTtl(state, added, undefined);
   else if (held.status.state === 'dead')
     setTtl(state, added, topicTtlOf(state, to, held.status.unserved));
@@ -69,6 +74,12 @@ export function rerun(
     [to.usesJobs, to.hasSteps] = [true, true];
     [step.topic, step.held, step.reason, step.original] = [to, added, undefined, original];
     setStatus(state, step, 'live', isParked(to.number, job) ? 'dead-letter-topic' : undefined);
+  }
+  if (child?.parent && awaitsKey) {
+    const { call } = child.parent;
+    child.awaitsKey = true;
+    call.awaitingFrom = Math.min(call.awaitingFrom, call.children.indexOf(child));
+    followChildren(state, child.parent);
   }
   return added;
 }
@@ -86,11 +97,12 @@ function countRerun(from: ReferenceTopic, { message }: ModelMessage, isFailure =
   return { redrives: (hasOnlyFailed ? 0 : 1) + added, formerId };
 }
 
-function statusAfter(state: ReferenceState, held: ModelMessage): MessageStatus {
+function statusAfter(state: ReferenceState, held: ModelMessage, awaitsKey = false): MessageStatus {
   const own = ownStepOf(state, held);
   const delay = held.status.state === 'dead' ? held.status.unserved : undefined;
   if (own && (own.flow.job?.forgetting || (delay && hasDeadChildren(state, held))))
-    return suspensionOf(own.flow, delay);
+    return Object.assign(suspensionOf(own.flow, delay), { isUntracked: awaitsKey });
+  if (awaitsKey) return waitForKey(delay ?? {});
   return delay ? statusOf(state, delay) : { state: 'ready' };
 }
 

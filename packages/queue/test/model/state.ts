@@ -134,6 +134,8 @@ interface ModelJob {
   isSuspended: boolean;
   isRetained: boolean;
   generation?: number;
+  /** Whether the job has called a child with `wideCalls`. */
+  countsChildren?: true;
   /** The first and the latest topic that have held the job as their own, once it has changed topics. */
   home?: ModelHome;
   /** The steps in the order in which they were first recorded. A claim counts as the first record of a signal. */
@@ -181,6 +183,36 @@ export interface ModelStep {
   /** The later payloads of a signal, oldest first. */
   spares?: Buffer[];
   durable?: DurableModelStep['durable'];
+  call?: ModelCall | undefined;
+  /** The `calls` step that the step is a child of. */
+  readonly parent?: CallStep;
+  /** Whether the child waits until its key admits it. */
+  awaitsKey?: boolean;
+}
+
+/** The children of a `calls` step. */
+export interface ModelCall {
+  readonly topic: string;
+  readonly total: number;
+  readonly settle: boolean;
+  readonly children: ModelStep[];
+  /** The dead children, in the order in which they died. */
+  dead: ModelStep[];
+  /** The reasons of the children that were dead when a step with `settle` last finished. */
+  settled: Map<ModelStep, string>;
+  /** The reason that each child had when it last left such a `settled`, which counts toward the size of the job. */
+  readonly keptReasons: Map<ModelStep, string>;
+  hasEscaped: boolean;
+  /** Whether the step has children to publish, and none that are unfinished. */
+  needsHandler: boolean;
+  isAdmitting: boolean;
+  /** The index at which the search for a child that waits for its key continues. */
+  awaitingFrom: number;
+  firstRemoved?: ModelStep | undefined;
+}
+
+export interface CallStep extends DurableModelStep {
+  call: ModelCall;
 }
 
 /** A step of a durable job. The model has no revisions, because only their order is specified. */

@@ -2,7 +2,16 @@
 import { has } from '@rrmq/contract/features';
 import type { StepUpdate } from '../../src/commands/step-update.ts';
 import type { StepAttempt, StepPhase } from '../../src/views/job-view.ts';
-import { cancelTask, clearOutcome, giveOutcome, queueTask, setStatus } from './flow-steps.ts';
+import {
+  cancelTask,
+  clearOutcome,
+  deriveCall,
+  giveOutcome,
+  isCallStep,
+  queueTask,
+  setCallPhase,
+  setStatus,
+} from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import type { DurableModelStep, ModelStep, ReferenceState } from './state.ts';
 
@@ -143,8 +152,14 @@ export function reportChild(
   { error, isCaught }: NonNullable<StepUpdate['failure']>,
 ): void {
   const { durable, status } = step;
+  if (step.call && !step.hasFailed) return;
   durable.error = isCaught ? error : undefined;
-  if (isCaught && durable.phase === 'pending') giveOutcome(state, step, 'caught');
+  if (isCallStep(step)) {
+    const { call } = step;
+    call.hasEscaped = call.settle && !isCaught;
+    if (isCaught) setCallPhase(state, step, call.settle ? 'completed' : 'removed', 'caught');
+    else deriveCall(state, step);
+  } else if (isCaught && durable.phase === 'pending') giveOutcome(state, step, 'caught');
   else if (isCaught) durable.phase = 'caught';
   else if (status === 'live') clearOutcome(step, 'pending');
   else durable.phase = status === 'completed' ? 'completed' : 'failed';

@@ -5,7 +5,7 @@ import { holdsDuringCalls } from './held-keys.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
 import { limitsOf } from './rate-limits.ts';
-import type { ModelFlow, ReferenceState } from './state.ts';
+import type { ModelFlow, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 interface Job {
@@ -16,6 +16,12 @@ interface Job {
 const listLive = ({ job }: ModelFlow, kind: 'call' | 'signal') =>
   job?.calls.filter(({ status, durable }) => status === 'live' && durable.kind === kind) ?? [];
 
+/** Returns the live children of the `calls` steps that a job waits for. */
+const listLiveChildren = ({ steps }: ModelFlow): ModelStep[] =>
+  steps
+    .flatMap(({ status, call }) => (status === 'live' && call?.children) || [])
+    .filter(({ status }) => status === 'live');
+
 const isRetrying = ({ job }: ModelFlow): boolean =>
   job?.calls.some(({ durable }) => durable.phase === 'retrying') === true;
 
@@ -23,7 +29,7 @@ const isRetrying = ({ job }: ModelFlow): boolean =>
 export function suspend(state: ReferenceState, { topic, held }: Job, flow: ModelFlow): void {
   if (!has(state, 'orderedKeys')) return topic.move(held, suspensionOf(flow));
   const { key } = held.message;
-  const isCalling = listLive(flow, 'call').length > 0;
+  const isCalling = [...listLive(flow, 'call'), ...listLiveChildren(flow)].length > 0;
   const isOrdered = key !== undefined && limitsOf(topic.settings, key).concurrency === 1;
   const blocks = isOrdered && isRetrying(flow) && !isCalling;
   if (holdsDuringCalls(topic, key)) topic.heldKeys.set(held, flow, isCalling ? 1 : null);
@@ -51,6 +57,7 @@ function listAwaitedHolders(
   const holders = topic.heldKeys
     .listHolders(held, !needsLaterJob)
     .map((each) => ({ topic, held: each }));
-  const next = [...holders, ...(flow ? listLive(flow, 'call') : [])];
+  const children = flow ? [...listLive(flow, 'call'), ...listLiveChildren(flow)] : [];
+  const next = [...holders, ...children.filter(({ awaitsKey }) => !awaitsKey)];
   return [...holders, ...next.flatMap((each) => listAwaitedHolders(state, each, seen))];
 }

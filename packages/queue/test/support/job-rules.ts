@@ -5,7 +5,10 @@ const isLive = ({ state }: FlowStep): boolean => !['completed', 'dead', 'removed
 
 /** Returns whether a durable step can end while its job is suspended. */
 const endsByItself = (step: FlowStep): boolean =>
-  isLive(step) && (step.durable?.kind !== 'run' || step.durable.until !== undefined);
+  isLive(step) &&
+  (step.durable?.kind !== 'run' || step.durable.until !== undefined) &&
+  (step.children === undefined ||
+    step.children.published > step.children.completed + step.children.failed);
 
 /**
  * Checks the promises of flows, job identity and retention directly, so that a mistake which the model shares with the machine is
@@ -26,6 +29,8 @@ function* inFlows(machine: QueueMachine, isIdle: boolean): Generator<string> {
     const steps = flows.positions(number).flatMap((at) => flows.step(number, at) ?? []);
     if (steps[0]?.durable) yield* inStepRecords(machine, number, steps.slice(1));
     if (isIdle && steps[0]?.durable) yield* inDurableJob(machine, number, steps);
+    for (const position of flows.positions(number))
+      yield* inCall(machine, number, position, isIdle);
     for (const step of steps.filter(({ durable }) => (durable?.kind ?? 'call') === 'call')) {
       const { name, state, runAnyway, topic, sequence } = step;
       const subject = `"${name}" of flow ${number}`;
@@ -44,6 +49,35 @@ function* inFlows(machine: QueueMachine, isIdle: boolean): Generator<string> {
         yield `${subject} contradicts its message`;
     }
   }
+}
+
+function* inCall(
+  machine: QueueMachine,
+  flow: number,
+  position: number,
+  isIdle: boolean,
+): Generator<string> {
+  const { name, children: counts, durable } = machine.flows.step(flow, position) ?? {};
+  if (counts === undefined) return;
+  const subject = `"${name}" of flow ${flow}`;
+  const { total, published, settle } = counts;
+  const children = Array.from(
+    { length: published },
+    (_, index) => machine.flows.child(flow, position, index) ?? [],
+  ).flat();
+  if (children.length < published) yield `${subject} has lost a child`;
+  const live = children.filter(isLive);
+  const hasResults =
+    children.filter(({ state }) => settle ?? state === 'completed').length === total;
+  if (isIdle && durable?.phase === 'completed' && (live.length > 0 || !hasResults))
+    yield `${subject} completed before its children`;
+  const isStuck = (child: FlowStep): boolean =>
+    child.state === 'waiting' && !waitsForOwnStep(machine, child);
+  if (isIdle && live.length > 0 && live.every(isStuck) && !(settle && durable?.phase !== 'pending'))
+    yield `the children of ${subject} wait forever`;
+  for (const { topic, sequence, state } of live)
+    if (machine.message(topic, sequence)?.state !== state)
+      yield `a child of ${subject} contradicts its message`;
 }
 
 const hasLiveAncestor = ({ after }: FlowStep, steps: readonly FlowStep[]): boolean =>

@@ -1,6 +1,11 @@
 // Predicts which other jobs a delete, a reject or a redrive changes. See `docs/reference/semantics/jobs.md#cascades`.
 import type { QueueView } from '@rrmq/queue';
-import type { PeekedMessage, RelatedStep } from '@rrmq/queue/internal';
+import {
+  type PeekedMessage,
+  type RelatedStep,
+  isChildPosition,
+  toCallPosition,
+} from '@rrmq/queue/internal';
 import type { Scan } from '../../selecting/scanning.ts';
 
 export type Change = 'delete' | 'reject' | 'redrive';
@@ -21,12 +26,13 @@ export const findForgotten = (
 ): number[] | undefined =>
   ownFlow === undefined ? undefined : queue.flows.forgottenBy(ownFlow, to, fromStep);
 
-/** Yields the steps of a flow. This stays valid while entries are applied. */
+/** Yields the steps of a flow, and the children of its `calls` steps. This stays valid while entries are applied. */
 export function* readSteps(queue: QueueView, flow: number): Generator<RelatedStep> {
-  for (let position = 0; ; position += 1) {
+  for (let position = 0; ;) {
     const step = queue.relations.step({ flow, position });
     if (step === undefined) return;
     yield step;
+    position = step.nextPosition;
   }
 }
 
@@ -166,7 +172,11 @@ export class CascadeWalk {
       parents.add(flow);
       for (const step of readSteps(this.#queue, flow)) {
         yield;
-        if (flow === first && !includes(step.position)) continue;
+        const isInCall = isChildPosition(step.position);
+        // The other steps of a job are few enough to finish.
+        if (isInCall && !this.hasTime()) return;
+        const position = isInCall ? toCallPosition(step.position) : step.position;
+        if (flow === first && !includes(position)) continue;
         if (!followsParent(change, step) || (wasChanged && (yield* wasChanged(step)))) continue;
         this.#options.onEffect(step, change === 'delete' ? 'deleted' : 'redriven');
         if (step.ownFlow !== undefined) flows.push(step.ownFlow);

@@ -70,6 +70,19 @@ function handleOutcome(
   return outcome.kind === 'unknown' ? NOT_COMMITTED_IN_TIME : groupError(call, outcome.reason);
 }
 
+/** Returns the error for a command that records steps or publishes children for a job of `topic`. */
+export function explainRefusal(
+  refused: Extract<QueueResult, { ok: false }>,
+  topic: string,
+): ErrorReply {
+  const { code, topic: to, step: name = '' } = refused;
+  return queueError(code === 'unknown-topic' && to !== undefined ? 'unknown-target' : code, {
+    topic: to ?? topic,
+    to,
+    name,
+  });
+}
+
 /** Updates the list of workers and returns the JSON response for one job. */
 function handleResult(
   call: Call,
@@ -78,14 +91,7 @@ function handleResult(
   changes: ChangesEncoder,
 ): string | ErrorReply {
   const { topic, token } = command;
-  if (!result.ok) {
-    const { code, topic: to, step: name = '' } = result;
-    return queueError(code === 'unknown-topic' && to !== undefined ? 'unknown-target' : code, {
-      topic: to ?? topic,
-      to,
-      name,
-    });
-  }
+  if (!result.ok) return explainRefusal(result, topic);
   if (result.kind !== 'steps-recorded')
     throw new TypeError(`Unexpected result "${result.kind}" for durable steps.`);
   const { flows } = call.node.queue;

@@ -11,7 +11,8 @@ import { waitForMany } from './many-waits.ts';
 import { SharedStatus } from './shared-status.ts';
 
 export const watchingCalls = {
-  watchJob: (call, input) => watch(call, input, () => watchableJob(call, input.topic)),
+  watchJob: (call, input) =>
+    watch(call, input, () => watchableJob(call, input.topic, input.query.withSteps !== 'false')),
   watchFlow: (call, input) => watch(call, input, () => watchableFlow(call, call.params.id ?? '')),
   waitForMany,
 } satisfies Partial<Handlers>;

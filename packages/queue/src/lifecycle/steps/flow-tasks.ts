@@ -1,9 +1,11 @@
 // Runs the queued work of flows within the budget of an entry. See `docs/internals/queue-rules.md#flows`.
 import { has } from '@rrmq/contract/features';
+import { isChildPosition } from '../../message/child-positions.ts';
 import { withEvent } from '../../message/delivery-history.ts';
 import { countDeath } from '../../observations/attempt-outcomes.ts';
 import { keepFlow } from '../../observations/watchers.ts';
 import { hasBudget, newBudget } from '../../state/entry-budget.ts';
+import { findNextPosition, hasOpenChildren, toChildId } from '../../state/jobs/children.ts';
 import { type FlowTask, type StepRow, hasMessage } from '../../state/jobs/flow-rows.ts';
 import type { StepId } from '../../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../../state/queue-state.ts';
@@ -110,10 +112,24 @@ function deleteFlow(state: QueueState, task: FlowTask): FlowTask | undefined {
     const id = { flow: task.flow, position };
     const step = flows.step(id);
     if (step === undefined) return undefined;
+    deleteChildren(state, id, step);
     if (!hasBudget(budget)) return { ...task, next: position };
     budget.left -= 1;
     flows.deleteStep(id, step);
   }
+}
+
+/** Deletes the children of a `calls` step until the budget is used up. It starts at the end, so that the step can count the rest. */
+function deleteChildren({ flows, budget }: QueueState, callId: StepId, step: StepRow): void {
+  if (step.call === undefined) return;
+  let { published } = step.call;
+  for (; published > 0 && hasBudget(budget); budget.left -= 1) {
+    published -= 1;
+    const id = toChildId(callId, published);
+    const child = flows.step(id);
+    if (child !== undefined) flows.deleteStep(id, child);
+  }
+  flows.updateStep(callId, { ...step, call: { ...step.call, published } });
 }
 
 /** Visits every step of every flow that may be open. Topics with steps are rarely deleted or restored, so there is no index. */
@@ -127,11 +143,13 @@ function scanSteps(state: QueueState, task: FlowTask): FlowTask | undefined {
   // The size in `flow` excludes the forgotten steps, which still have positions.
   const end = mayBeOpen ? (flows.find(number)?.size ?? 0) : 0;
   const first = number === task.flow ? task.next : 0;
-  for (let position = first; position < end; position += 1) {
-    if (position > first && !hasBudget(budget)) return { ...task, flow: number, next: position };
-    budget.left -= position > first ? 1 : 0;
+  for (let next = first; next < end || isChildPosition(next);) {
+    const position = next;
+    if (position !== first && !hasBudget(budget)) return { ...task, flow: number, next };
+    budget.left -= position === first ? 0 : 1;
     const id = { flow: number, position };
     const step = flows.step(id);
+    next = findNextPosition(flows, id, step !== undefined && hasOpenChildren(step));
     if (step !== undefined && !isTimerHeld(state, step)) startTimer(state, id, step);
     if (step === undefined || !hasMessage(step) || topicByNumber(state, step.topicNumber)) continue;
     removeStep(state, id, 'topic-deleted');

@@ -19,6 +19,16 @@ export function noteResume(
   const hasRates = keys !== undefined && [keys, ...keys.exceptions].some(({ rate }) => rate);
   if (!hasRates || !has(state, 'freeResumes')) return;
   if ((topic.delayed.find(sequence)?.history.deliveries ?? 0) === 0) return;
-  if ((row.phases?.runnable ?? 0) > 0 || listWaits(state.flows, flow, row).hasRetry) return;
+  if (hasRunnableFunction(state, flow, row) || listWaits(state.flows, flow, row).hasRetry) return;
   state.attempts.update(topic, sequence, { resumesFree: true });
+}
+
+/** A `calls` step with children to publish is runnable too, but continuing it retries nothing. */
+function hasRunnableFunction({ flows }: QueueState, flow: number, row: FlowRow): boolean {
+  const { runnable = 0 } = row.phases ?? {};
+  if (runnable === 0 || row.children === undefined) return runnable > 0;
+  const calls = flows
+    .steps(flow, row)
+    .filter(({ call, durable }) => call && durable?.phase === 'running');
+  return runnable > calls.length;
 }

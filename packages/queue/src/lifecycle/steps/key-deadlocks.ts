@@ -2,8 +2,14 @@
  * Ends the holds that would deadlock. A job holds its key during child calls by default, so two jobs that call children
  * with each other's key must still finish. Such a cycle closes when its last job is suspended, which starts the search.
  */
-import { DEADLOCK_BYTES_PER_READ, DEADLOCK_READS_MAX } from '../../limits.ts';
+import {
+  DEADLOCK_BYTES_PER_READ,
+  DEADLOCK_CHILDREN_MAX,
+  DEADLOCK_READS_MAX,
+} from '../../limits.ts';
+import { toChildId } from '../../state/jobs/children.ts';
 import type { KeyClaim, StepRow } from '../../state/jobs/flow-rows.ts';
+import type { StepId } from '../../state/jobs/flows.ts';
 import { listWaits } from '../../state/jobs/open-steps.ts';
 import { type QueueState, topicByNumber } from '../../state/queue-state.ts';
 import { mayHaveHolds } from './held-keys.ts';
@@ -53,11 +59,24 @@ class HoldSearch {
     const own = flows.step({ flow, position: 0 });
     this.#readsLeft -= 1;
     if (row?.job?.isSuspended !== true || own === undefined) return;
-    const { children, hasRetry, hasSignal, reads } = listWaits(flows, flow, row);
+    const { children, calls, hasRetry, hasSignal, reads } = listWaits(flows, flow, row);
     this.#readsLeft -= reads;
     // A later job of the key may send the signal, and that job waits for every holder.
     this.#addHolders(own, flows.identityOf(flow, row)?.key, hasSignal && !hasRetry);
     for (const child of children) if (this.#readsLeft > 0) this.#visitChild(child);
+    for (const call of calls) this.#visitCall(call);
+  }
+
+  /** Visits the last children of a `calls` step, which usually finish last. It leaves reads for the jobs that they wait for. */
+  #visitCall(id: StepId): void {
+    const { flows } = this.#state;
+    const { published = 0 } = flows.step(id)?.call ?? {};
+    const first = Math.max(published - DEADLOCK_CHILDREN_MAX, 0);
+    for (let index = published - 1; index >= first && this.#readsLeft > 0; index -= 1) {
+      const child = flows.step(toChildId(id, index));
+      this.#readsLeft -= 1;
+      if (child?.status === 'live' && !child.awaitsKey) this.#visitChild(child);
+    }
   }
 
   #visitChild(child: StepRow): void {

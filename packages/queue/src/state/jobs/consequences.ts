@@ -1,7 +1,8 @@
 // Tells the dead letters that failed by themselves from those that another job's failure caused.
 import type { PeekedMessage } from '../../views/queue-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
-import { type StepRow, isDeadChild } from './flow-rows.ts';
+import { isChildOfDeadCall } from './children.ts';
+import { type StepRow, isCallStep, isDeadChild } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 
 /** Maximum number of blocked jobs that are followed from one dead letter. It is twice the size of the largest published flow. */
@@ -12,8 +13,8 @@ export const awaitsDependency = (
   { message: { job } }: PeekedMessage,
 ): boolean => job?.step !== undefined && (flows.step(job.step)?.waitingFor ?? 0) > 0;
 
-const isRedrivenChild = ({ durable, hasFinished }: StepRow): boolean =>
-  durable?.kind === 'call' && durable.phase === 'pending' && hasFinished;
+const isRedrivenChild = (step: StepRow): boolean =>
+  isCallStep(step) && step.durable?.phase === 'pending' && step.hasFinished;
 
 /** Implements `ObstaclesView.isConsequence`. If the other job has been removed, the dead letter is a cause itself. */
 export function isConsequence({ flows }: QueueState, { message, ownFlow }: PeekedMessage): boolean {
@@ -43,7 +44,7 @@ export function findBlockedTopics(
   for (const id of failed) {
     const step = state.flows.step(id);
     if (step === undefined || topics.length >= BLOCKED_MAX) continue;
-    const isChild = isDeadChild(step);
+    const isChild = isDeadChild(step) || isChildOfDeadCall(state.flows, id, step);
     for (const position of isChild ? [0] : step.dependents.toArray()) {
       const name = `${id.flow}-${position}`;
       const blockedId = { flow: id.flow, position };

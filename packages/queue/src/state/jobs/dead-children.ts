@@ -1,6 +1,7 @@
 // A parent that has died of a child stays dead while its children are redriven, so its own reason can become outdated.
 import type { FlowStep } from '../../views/job-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
+import { toChildId } from './children.ts';
 import { type StepRow, isDeadChild } from './flow-rows.ts';
 import { stepOf } from './flows-view.ts';
 
@@ -32,12 +33,18 @@ export function findCurrentDeadChild(
     if (isDeadChild(step)) dead ??= { position, step };
   }
   if (dead === undefined) return undefined;
-  const topic = depth < DEPTH_MAX ? topicByNumber(state, dead.step.topicNumber) : undefined;
-  const { ownFlow } = (topic && attempts.find(topic, dead.step.sequence)) ?? {};
+  const stepId = { flow, position: dead.position };
+  const { firstDead } = dead.step.call ?? {};
+  const id = firstDead === undefined ? stepId : toChildId(stepId, firstDead);
+  const { topicNumber, sequence } = flows.step(id) ?? dead.step;
+  const topic = depth < DEPTH_MAX ? topicByNumber(state, topicNumber) : undefined;
+  const { ownFlow } = (topic && attempts.find(topic, sequence)) ?? {};
   const descendant =
     ownFlow === undefined ? undefined : findCurrentDeadChild(state, ownFlow, depth + 1);
-  return descendant ?? (hasRedrive ? stepOf(state, { flow, position: dead.position }) : undefined);
+  return descendant ?? (hasRedrive ? stepOf(state, id) : undefined);
 }
 
-const isRedrivenSince = ({ original, durable }: StepRow, at: number): boolean =>
-  original !== undefined && (durable?.finishedAt ?? Infinity) > at;
+const isRedrivenSince = ({ original, durable, call }: StepRow, at: number): boolean =>
+  call === undefined
+    ? original !== undefined && (durable?.finishedAt ?? Infinity) > at
+    : call.redrivenAt > at;

@@ -33,6 +33,13 @@ import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../views/job-view.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
+import {
+  CALL_ROW,
+  CHILD_COUNTS,
+  CHILD_PARTS,
+  type CallRow,
+  type ChildParts,
+} from './child-rows.ts';
 import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
 import { FLOW_SIZE } from './job-data.ts';
 import { CHECKED_HEAD, CHECKED_PAGE, STEP_OUTPUT, type StepOutput } from './output-rows.ts';
@@ -79,7 +86,7 @@ interface FlowCounts extends Pick<
 > {
   /** Number of steps that are dead letters or were removed without completing, including the cancelled ones. */
   readonly failed: number;
-  /** Number of steps whose message is live or dead. */
+  /** Number of steps whose message is live or dead. All open children of `calls` steps together count as one more. */
   readonly open: number;
   /** How long the flow is kept once no step is open. */
   readonly retentionMs: number;
@@ -116,7 +123,7 @@ export interface FlowJob {
 
 /** Counts the durable steps whose phase does not follow from the other counters of their flow. */
 export interface PhaseCounts {
-  /** Number of `running` and `due` functions. They are live, but only the job's handler can finish them. */
+  /** Number of `running` and `due` steps. They are live, but only the job's handler can finish them. */
   readonly runnable: number;
   readonly kept: number;
   /** Number of forgotten steps, which `size` and `failed` include. */
@@ -158,7 +165,7 @@ export interface JobHome {
   readonly former: readonly number[];
 }
 
-interface FlowParts extends Pick<Flow, 'generation'> {
+interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   /** Set once a durable job has changed topics. Until then, each step matches in the topic that it is stored with. */
   readonly home?: JobHome;
   /** Set if the flow has a `StepPart.output` row. */
@@ -205,7 +212,7 @@ const FLOW_COUNTS = struct<FlowCounts>({
   size: u32Within(1, JOB_STEPS_MAX + 1),
   completed: COUNT,
   failed: COUNT,
-  open: COUNT,
+  open: u32Within(0, JOB_STEPS_MAX + 2),
   retentionMs: FLOW_RETENTION_MS,
 });
 
@@ -235,29 +242,35 @@ export function phaseOfStatus(status: StepStatus): StepPhase {
   return status === 'completed' ? status : 'failed';
 }
 
-interface StepParts extends Pick<
-  FlowStep,
-  'original' | 'queue' | 'largeResultBytes' | 'resultDropped'
-> {
+interface StepParts
+  extends ChildParts, Pick<FlowStep, 'original' | 'queue' | 'largeResultBytes' | 'resultDropped'> {
+  readonly call?: CallRow | undefined;
   readonly output?: StepOutput | undefined;
   readonly durable?: DurableRow;
   /** The task that ends a sleep, a backoff or a wait for a signal. An overdue step has none while it is held. */
   readonly timer?: TaskId | undefined;
 }
 
-/** Returns whether a step is a message, as opposed to a function, a signal or a sleep. */
+/** Returns whether a step is a message, as opposed to a function, a signal, a sleep or a `calls` step. */
 export const hasMessage = ({ durable }: StepRow): boolean =>
   durable === undefined || durable.kind === 'job' || durable.kind === 'call';
 
 export const isOpenStep = ({ status }: StepRow): boolean =>
   status !== 'completed' && status !== 'removed';
 
-export const isDeadChild = ({ durable, status }: StepRow): boolean =>
-  durable?.kind === 'call' && status === 'dead' && durable.phase === 'failed';
+export const isCallStep = ({ durable }: StepRow): boolean =>
+  durable?.kind === 'call' || durable?.kind === 'calls';
+
+/** Returns whether a step has a dead child whose failure the job has not caught. A `calls` step counts as one child. */
+export const isDeadChild = (step: StepRow): boolean =>
+  isCallStep(step) && step.status === 'dead' && step.durable?.phase === 'failed';
 
 export interface StepRow extends StepFields, StepParts {}
 
-interface StepFields extends Omit<FlowStep, 'state' | 'progress' | 'after' | keyof StepParts> {
+interface StepFields extends Omit<
+  FlowStep,
+  'state' | 'progress' | 'after' | 'children' | keyof StepParts
+> {
   readonly status: StepStatus;
   /** Whether the step has ever finished. A redriven step is live again, but its dependents have seen it fail. */
   readonly hasFinished: boolean;
@@ -347,6 +360,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
       }),
     },
   },
+  { bit: 12, fields: { children: CHILD_COUNTS } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({
@@ -372,6 +386,10 @@ const STORED_STEP = extended<StepFields, StepParts>(STEP_FIELDS, [
   { bit: 4, fields: { resultDropped: oneOf([true]) } },
   { bit: 6, fields: { queue: STEP_NAME } },
   { bit: 7, fields: { output: STEP_OUTPUT } },
+  { bit: 8, fields: { call: CALL_ROW } },
+  { bit: 9, fields: { awaitsKey: CHILD_PARTS.awaitsKey } },
+  { bit: 10, fields: { deadLinks: CHILD_PARTS.deadLinks } },
+  { bit: 11, fields: { settledAs: CHILD_PARTS.settledAs } },
 ]);
 
 export const STEP_ROW: Layout<StepRow> = {
@@ -466,7 +484,15 @@ export type FlowTask =
 
 /** Work on the flow of a durable job. See `lifecycle/steps/durable-tasks.ts`. */
 export interface DurableTask {
-  readonly kind: 'timer' | 'wake' | 'close' | 'redrive-children' | 'redrive-parent' | 'forget';
+  readonly kind:
+    | 'timer'
+    | 'wake'
+    | 'close'
+    | 'redrive-children'
+    | 'redrive-parent'
+    | 'forget'
+    | 'admit'
+    | 'cancel-children';
   readonly flow: number;
   readonly next: number;
 }
@@ -482,6 +508,8 @@ const TASK_KIND = oneOf([
   'redrive-children',
   'redrive-parent',
   'forget',
+  'admit',
+  'cancel-children',
 ]);
 const TASK = struct({ flow: u64Within(1, FLOW_NUMBER_END - 1), next: U32 });
 const NOTICE = struct({ position: STEP_POSITION, failure: maybe(TEXT), isLate: BOOLEAN });

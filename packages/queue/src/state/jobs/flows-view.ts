@@ -1,10 +1,12 @@
 import { ensure } from '../../store/store-map.ts';
-import type { DurableStep, FlowSnapshot, FlowStep } from '../../views/job-view.ts';
+import type { Child, DurableStep, FlowSnapshot, FlowStep } from '../../views/job-view.ts';
 import type { OutputPage, OutputPosition, OutputsView } from '../../views/output-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { stateOf } from '../topics/topic.ts';
+import type { CallRow } from './child-rows.ts';
+import { findFailedIndex, toChildId } from './children.ts';
 import type { DurableRow } from './durable-rows.ts';
-import { hasMessage } from './flow-rows.ts';
+import { type StepRow, hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 import { translateTopic } from './home-topic.ts';
 import { readEvents } from './output-rows.ts';
@@ -78,6 +80,8 @@ function describeDurable(
   if (phase === 'retrying' && findRunNowSignals(flows, flow).revision > (row.revision ?? 0))
     return { ...fields, phase: 'due', until: undefined };
   if (phase === 'forgotten') return undefined;
+  // Such a step waits for its handler to publish more children. No function of it is running.
+  if (phase === 'running' && fields.kind === 'calls') return { ...fields, phase: 'pending' };
   return closedAfter === undefined
     ? Object.assign(fields, { phase })
     : { ...fields, phase, closed: true };
@@ -85,8 +89,12 @@ function describeDurable(
 
 export function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
   const row = state.flows.step(id);
-  const durable = row?.durable && describeDurable(state, id.flow, row.durable);
-  if (row === undefined || (row.durable !== undefined && durable === undefined)) return undefined;
+  return row && describeRow(state, id, row);
+}
+
+function describeRow(state: QueueState, id: StepId, row: StepRow): FlowStep | undefined {
+  const durable = row.durable && describeDurable(state, id.flow, row.durable);
+  if (row.durable !== undefined && durable === undefined) return undefined;
   const { name, topic, topicNumber, sequence, after, runAnyway, reason, status, original } = row;
   const { largeResultBytes, resultDropped } = row;
   const step = {
@@ -103,6 +111,7 @@ export function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
     ...(resultDropped && { resultDropped }),
     ...(row.queue !== undefined && { queue: row.queue }),
   };
+  if (row.call !== undefined) return describeCall(state, id, { ...row, call: row.call }, step);
   if (status === 'completed' || status === 'removed')
     return { state: status, progress: undefined, ...step };
   if (!hasMessage(row)) return { ...step, state: 'waiting', progress: undefined };
@@ -111,4 +120,43 @@ export function stepOf(state: QueueState, id: StepId): FlowStep | undefined {
   if (owner === undefined) return { ...step, state: 'removed', progress: undefined };
   const { progress } = state.attempts.find(owner, sequence) ?? {};
   return { ...step, state: status === 'live' ? stateOf(owner, sequence) : 'dead', progress };
+}
+
+/** Describes a `calls` step. A failed one looks like the `call` of its failed child. */
+function describeCall(
+  state: QueueState,
+  id: StepId,
+  row: StepRow & { readonly call: CallRow },
+  fields: Omit<FlowStep, 'state' | 'progress'>,
+): FlowStep {
+  const { topic, total, published, completed, dead, removed, settle } = row.call;
+  const counts = { total, published, completed, failed: dead + removed };
+  const children = { topic, ...counts, ...(settle && { settle }) };
+  const failedIndex = findFailedIndex(row);
+  const child = failedIndex === undefined ? undefined : stepOf(state, toChildId(id, failedIndex));
+  if (failedIndex !== undefined && child !== undefined)
+    return { ...fields, ...child, progress: undefined, children: { ...children, failedIndex } };
+  const ended = row.status === 'completed' ? 'completed' : 'removed';
+  return {
+    ...fields,
+    children,
+    state: row.status === 'live' ? 'waiting' : ended,
+    progress: undefined,
+  };
+}
+
+/** Implements `FlowsView.child`. */
+export function readChild(state: QueueState, callId: StepId, index: number): Child | undefined {
+  const { flows } = state;
+  const { call, status } = flows.step(callId) ?? {};
+  const id = toChildId(callId, index);
+  const row = call !== undefined && index < call.published ? flows.step(id) : undefined;
+  const child = row && describeRow(state, id, row);
+  if (row === undefined || child === undefined) return undefined;
+  const { settledAs } = row;
+  if (settledAs === undefined || settledAs.round !== call?.rounds || status === 'live')
+    return Object.assign(child, { result: row.hasResult ? flows.result(id) : undefined });
+  const { largeResultBytes: _bytes, resultDropped: _dropped, ...message } = child;
+  const { reason } = settledAs;
+  return { ...message, state: 'dead', reason, progress: undefined, result: undefined };
 }

@@ -3,6 +3,7 @@ import { fromBytes, toBytes } from '../../bytes/layout.ts';
 import { Cache } from '../../collections/cache.ts';
 import { patch } from '../../collections/patch.ts';
 import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
+import { toChildPosition } from '../../message/child-positions.ts';
 import {
   RowKind,
   endOf,
@@ -257,6 +258,7 @@ export class Flows {
       ...(row.hasOutput && { hasOutput: true }),
       ...(row.generation !== undefined && { generation: row.generation }),
       ...(row.home && { homeTopic: row.home.topic, formerHomes: row.home.former }),
+      ...(row.children && { children: row.children }),
     };
   }
 
@@ -343,16 +345,23 @@ export class Flows {
   updateStep(id: StepId, step: StepRow, isNew = false): void {
     if (this.#ledger.isCounted(id.flow))
       this.#chargeStep(id, isNew ? undefined : this.step(id), step);
-    // The step of a function is read again right away, for the response. Other steps can differ from their stored form.
+    // A function is read again for the response, and a `calls` step for each child. Other steps can differ from their stored form.
     const { kind, revision } = step.durable ?? {};
     const value =
-      kind === 'run' && revision !== undefined
+      (kind === 'run' || kind === 'calls') && revision !== undefined
         ? new Decoded(STEP_ROW, step, sizeOfStep(id.position, step))
         : toBytes(STEP_ROW, step);
     this.#rows.put(this.#stepKey(id, StepPart.step), value, isNew);
   }
 
+  /** Stores a new child of a `calls` step. The caller must count it in that step. */
+  addChild(id: StepId, child: StepRow): void {
+    this.record.rows += 1;
+    this.updateStep(id, child, true);
+  }
+
   deleteStep(id: StepId, step: StepRow): void {
+    this.#charge(id, -sizeOfStep(id.position, step));
     this.#delete(this.#stepKey(id, StepPart.step));
     this.deletePayloads(id, step);
   }
@@ -500,7 +509,7 @@ export class Flows {
 
   #measure(flow: number, row: FlowRow, steps: readonly StepRow[]): FlowSize {
     let shares: readonly Share[] = [];
-    for (const [position, step] of steps.entries()) {
+    for (const [position, step] of this.#withChildren(flow, steps)) {
       const id = { flow, position };
       const resultBytes = step.hasResult ? (step.largeResultBytes ?? this.result(id)?.length) : 0;
       const payloadBytes = (resultBytes ?? 0) + sizeOfSpares(this.spares(id, step));
@@ -514,6 +523,17 @@ export class Flows {
       bytes += SIGNAL_OVERHEAD_BYTES + (this.unread(flow, number)?.length ?? 0);
     const part = row.job.isRetained ? 'earlier' : partOfJob(own);
     return { part, shares: [{ topicNumber: own.topicNumber, bytes }] };
+  }
+
+  *#withChildren(flow: number, steps: readonly StepRow[]): Generator<[number, StepRow]> {
+    for (const [call, step] of steps.entries()) {
+      yield [call, step];
+      for (let index = 0; index < (step.call?.published ?? 0); index += 1) {
+        const position = toChildPosition(call, index);
+        const child = this.step({ flow, position });
+        if (child !== undefined) yield [position, child];
+      }
+    }
   }
 
   #chargeStep(id: StepId, before: StepRow | undefined, after: StepRow): void {

@@ -124,12 +124,15 @@ interface SizedStep {
   readonly name: string;
   readonly reason: string | undefined;
   readonly durable?: DurableRow;
+  readonly settledAs?: { readonly reason: string } | undefined;
 }
 
 /** Returns the size of a step without its payloads. The first step also stands for its flow. */
-export function sizeOfStep(position: number, { name, reason, durable }: SizedStep): number {
+export function sizeOfStep(position: number, step: SizedStep): number {
+  const { name, reason, durable, settledAs } = step;
   if (durable?.phase === 'forgotten') return STEP_OVERHEAD_BYTES;
   let bytes = textBytes(name) + textBytes(reason) + textBytes(durable?.error);
+  if (settledAs !== undefined) bytes += textBytes(settledAs.reason);
   for (const attempt of durable?.attempts ?? []) bytes += textBytes(attempt.reason);
   return bytes + STEP_OVERHEAD_BYTES + (position === 0 ? FLOW_OVERHEAD_BYTES : 0);
 }

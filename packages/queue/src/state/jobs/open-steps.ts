@@ -4,7 +4,7 @@ import type { PeekedMessage } from '../../views/queue-view.ts';
 import type { QueueState } from '../queue-state.ts';
 import { type FlowRow, type StepRow, pendingStepsOf } from './flow-rows.ts';
 import { stepOf } from './flows-view.ts';
-import type { Flows } from './flows.ts';
+import type { Flows, StepId } from './flows.ts';
 import { translateTopic } from './home-topic.ts';
 
 /** A page can have 1,000 jobs of 2,000 steps each, so a list names and reads only this many steps of a job. */
@@ -75,6 +75,8 @@ export function waitsFor(state: QueueState, peeked: PeekedMessage, name: string)
 /** What a durable job waits for, apart from its sleeps. */
 interface Waits {
   readonly children: StepRow[];
+  /** The `calls` steps, each of which has a live child. */
+  readonly calls: StepId[];
   hasRetry: boolean;
   hasSignal: boolean;
   /** Number of steps that were read. */
@@ -83,15 +85,16 @@ interface Waits {
 
 /** Lists the waits of a live durable job. Like `findOpenSteps`, it reads the steps from both ends. */
 export function listWaits(flows: Flows, flow: number, row: FlowRow): Waits {
-  const waits: Waits = { children: [], hasRetry: false, hasSignal: false, reads: 0 };
+  const waits: Waits = { children: [], calls: [], hasRetry: false, hasSignal: false, reads: 0 };
   const count = row.size - 1;
   for (let left = pendingStepsOf(row); left > 0 && waits.reads < count; waits.reads += 1) {
     const position = waits.reads % 2 === 0 ? count - waits.reads / 2 : (waits.reads + 1) / 2;
     const step = flows.step({ flow, position });
     const { kind, phase } = step?.durable ?? {};
-    if (step?.status !== 'live' || (kind === 'run' && phase !== 'retrying')) continue;
+    if (step?.status !== 'live' || phase === 'running' || phase === 'due') continue;
     left -= 1;
     if (kind === 'call') waits.children.push(step);
+    if (kind === 'calls') waits.calls.push({ flow, position });
     waits.hasRetry ||= kind === 'run';
     waits.hasSignal ||= kind === 'signal';
   }

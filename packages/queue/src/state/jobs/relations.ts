@@ -1,5 +1,7 @@
+import { isChildPosition } from '../../message/child-positions.ts';
 import type { RelatedStep, RelationsView } from '../../views/relations-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
+import { findNextPosition, hasOpenChildren, isChildOfDeadCall } from './children.ts';
 import { hasMessage, isDeadChild, isOpenStep } from './flow-rows.ts';
 import type { Read } from './flows-view.ts';
 import type { StepId } from './flows.ts';
@@ -20,14 +22,15 @@ function describeStep(state: QueueState, id: StepId): RelatedStep | undefined {
   return {
     flow: id.flow,
     position: id.position,
+    nextPosition: findNextPosition(state.flows, id, hasOpenChildren(row)),
     topic,
     topicNumber,
     sequence,
     status,
     hasFinished,
     isStored: owner !== undefined,
-    isChild: row.durable?.kind === 'call',
-    isDeadChild: isDeadChild(row),
+    isChild: row.durable?.kind === 'call' || isChildPosition(id.position),
+    isDeadChild: hasMessage(row) && (isDeadChild(row) || isChildOfDeadCall(state.flows, id, row)),
     needsDependency: status === 'live' && row.waitingFor > 0 && !row.runAnyway,
     mayWake:
       (row.runAnyway || row.durable?.kind === 'job') &&

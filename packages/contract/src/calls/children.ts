@@ -1,0 +1,123 @@
+// The endpoints for the children of a `calls` step.
+import * as z from 'zod';
+import type { V1Endpoint } from '../http/endpoint.ts';
+import {
+  anyString,
+  integer,
+  nextCursor,
+  object,
+  strictObject,
+  wholeNumber,
+} from '../schemas/fields.ts';
+import { CHILDREN_MAX, CHILD_RESULTS_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
+import { stepName, stepState } from './flows.ts';
+import { droppedResultField } from './messages.ts';
+import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
+import { singleToken } from './settling.ts';
+import { onlyTrue } from './step-bodies.ts';
+import { RESUMED_TOKEN } from './steps.ts';
+
+const childSchema = object({
+  index: [integer, 'Position of the child in its step, starting at 0.'],
+  topic: [anyString, 'Topic that holds the child now.'],
+  id: [anyString, 'ID of the child.'],
+  state: stepState,
+  result: [z.unknown().exactOptional(), 'Result of a completed child, if it has one.'],
+  droppedResult: droppedResultField,
+  resultDropped: [
+    onlyTrue,
+    `Present if the child has completed, but the results of its step would have exceeded ${CHILD_RESULTS_BYTES_MAX} bytes. It then counts as failed.`,
+  ],
+  reason: [anyString.exactOptional(), 'Why the child failed.'],
+});
+export type ChildBody = z.infer<typeof childSchema>;
+
+export const childEndpoints = {
+  addChildren: {
+    method: 'POST',
+    path: '/v1/topics/:topic/steps/children',
+    title: 'Publish children',
+    summary: 'Publishes the next children of a `calls` step of a leased job.',
+    notes:
+      'First [record the step](#record-steps), and then send its children in order until `published` equals its `total`. Children that have been published are skipped, so you can safely repeat the request, also in a later delivery of the job. Nothing is published if `from` exceeds `published`. If the topic has room for only some of the children, the request publishes those.\n\nThe step has no outcome until all of its children are published. Until then, the job can wait for the step only while a published child is unfinished, and is woken when the last one finishes.',
+    access: 'receive',
+    answeredBy: 'leader',
+    safeToRepeat: true,
+    parameters: ['worker', 'timeoutMs'],
+    body: strictObject({
+      token: [singleToken, 'Lease token of the job.'],
+      name: [stepName, 'Name of the `calls` step.'],
+      topic: [
+        targetTopicField[0],
+        'Topic to publish to. A client token needs the `publish` scope on it.',
+      ],
+      from: [wholeNumber(0, CHILDREN_MAX - 1), 'Index of the first listed child, starting at 0.'],
+      messages: [
+        z
+          .array(
+            strictObject(requestFields('child')).superRefine(checkMessage),
+            'must be an array of messages',
+          )
+          .min(1, 'must not be empty')
+          .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} messages`),
+        'Consecutive children of the step.',
+      ],
+    }),
+    keepsBody: true,
+    replies: {
+      200: object({ published: [integer, "Number of the step's children that are published."] }),
+    },
+    errors: [
+      'unknown-topic',
+      'unknown-target',
+      'lease-lost',
+      'cancelled',
+      'step-conflict',
+      'paused',
+      'topic-full',
+      'message-too-large',
+      'member-outdated',
+      'restoring',
+      'disk-full',
+    ],
+    examples: [
+      {
+        params: { topic: 'invoices' },
+        body: {
+          token: RESUMED_TOKEN,
+          name: 'pages',
+          topic: 'invoices',
+          from: 0,
+          messages: [{ body: { page: 1 } }, { body: { page: 2 } }],
+        },
+        answer: { published: 2 },
+      },
+    ],
+  },
+  listChildren: {
+    method: 'GET',
+    path: '/v1/topics/:topic/messages/:id/children',
+    title: 'List the children of a step',
+    summary: 'Returns the published children of a `calls` step with their results, in order.',
+    notes: `A page has up to ${MESSAGES_PER_CALL_MAX} children, and ends after about 4 MiB. The cursor is the index of the first child, so you can request several pages at once. Once a step with \`settle\` has its outcome, a later redrive or purge of a dead child does not change the list. The scopes are the same as for the [list of steps](#list-the-steps-of-a-job).`,
+    access: 'read',
+    answeredBy: 'any-node',
+    parameters: ['stepName', 'pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
+    body: undefined,
+    replies: { 200: object({ children: z.array(childSchema), nextCursor }) },
+    errors: ['unknown-topic', 'unknown-message', 'unknown-step', 'not-committed-in-time'],
+    examples: [
+      {
+        params: { topic: 'invoices', id: 'dedup:order-4713' },
+        query: 'step=pages',
+        answer: {
+          children: [
+            { index: 0, topic: 'invoices', id: '3-8', state: 'ready' },
+            { index: 1, topic: 'invoices', id: '3-9', state: 'ready' },
+          ],
+          nextCursor: null,
+        },
+      },
+    ],
+  },
+} as const satisfies Record<string, V1Endpoint>;

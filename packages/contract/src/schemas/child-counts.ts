@@ -1,0 +1,25 @@
+// The counts that show the progress of a job's children.
+import * as z from 'zod';
+import { anyString, integer, object } from './fields.ts';
+
+const counts = {
+  total: [integer, 'Number of children, including those that are not published yet.'],
+  completed: [integer, 'Number of children that have completed.'],
+  failed: [integer, 'Number of children that are dead letters or were removed without completing.'],
+} as const;
+
+/** The children of all `call` and `calls` steps of a job. */
+export const childCountsSchema = object(counts);
+export type ChildCounts = z.infer<typeof childCountsSchema>;
+
+/** The field that describes the children of one `calls` step. */
+export const callChildrenField = [
+  object({
+    topic: [anyString, 'Topic that the children are published to.'],
+    ...counts,
+    published: [integer, 'Number of children that have been published.'],
+    settle: [z.literal(true).exactOptional(), 'Present if the step waits for every child.'],
+    failedIndex: [integer.exactOptional(), 'Index of the child that the step has failed with.'],
+  }).exactOptional(),
+  "The children of a `calls` step. The counts change without raising the job's `revision`.",
+] as const;
