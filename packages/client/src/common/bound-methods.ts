@@ -23,22 +23,33 @@ export function bindMethods<Instance extends object>(instance: Instance): Instan
     writable: true,
     configurable: true,
   });
-  return bindOnRead(instance, (value: { [BINDING]?: () => Binding }) => value[BINDING]?.());
-}
-
-/**
- * Binds each method of an instance when it is read. Own properties would hide later changes to the prototype, and Sinon
- * and `node:test` cannot mock a getter. `findBinding` must serve every instance of the class.
- */
-export function bindOnRead<Instance extends object>(
-  instance: Instance,
-  findBinding: FindBinding,
-): Instance {
   const prototype = Object.getPrototypeOf(instance) as Prototype;
-  const binder = binders.get(prototype) ?? createBinder(prototype, findBinding);
+  const binder = binders.get(prototype) ?? createBinder(prototype, readHiddenBinding);
+  binders.set(prototype, binder);
   return Object.setPrototypeOf(instance, binder) as Instance;
 }
 
+const readHiddenBinding = (value: { [BINDING]?: () => Binding }): Binding | undefined =>
+  value[BINDING]?.();
+
+/**
+ * Returns a function that creates instances with bound methods. It is several times faster than
+ * `bindMethods`, because it never changes an instance's prototype.
+ */
+export function createBoundFactory<Args extends unknown[], Instance extends object>(
+  Class: new (...args: Args) => Instance,
+  findBinding: FindBinding,
+): (...args: Args) => Instance {
+  // Only the `prototype` of this function is used.
+  function Bound(): void {}
+  Bound.prototype = createBinder(Class.prototype as Prototype, findBinding);
+  return (...args) => Reflect.construct(Class, args, Bound) as Instance;
+}
+
+/**
+ * Returns a prototype that binds each method when it is read. Own properties would hide later
+ * changes to the class, and Sinon and `node:test` cannot mock a getter.
+ */
 function createBinder(prototype: Prototype, findBinding: FindBinding): object {
   const get = (_: Prototype, name: string | symbol, receiver: object): unknown => {
     const method = Reflect.get(prototype, name, receiver) as Method;
@@ -56,7 +67,5 @@ function createBinder(prototype: Prototype, findBinding: FindBinding): object {
     }
     return methods?.get(method) ?? method;
   };
-  const binder = new Proxy(prototype, { get, getPrototypeOf: () => prototype });
-  binders.set(prototype, binder);
-  return binder;
+  return new Proxy(prototype, { get, getPrototypeOf: () => prototype });
 }

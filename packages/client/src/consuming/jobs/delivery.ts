@@ -1,4 +1,4 @@
-import { type Binding, bindOnRead } from '../../common/bound-methods.ts';
+import { type Binding, createBoundFactory } from '../../common/bound-methods.ts';
 import { checkTarget, selectOptions, wrongCall } from '../../common/call-shapes.ts';
 import { invalidCall } from '../../common/error.ts';
 import { checkOptions, isError, isObject, warnOnce } from '../../common/option-check.ts';
@@ -79,6 +79,9 @@ export interface DeliveryRecord {
   settle(create: (token: string) => SettlementOf<never>, isRetry?: boolean): Promise<void>;
 }
 
+/** Assigned on first use, so that bundlers can omit this module from a program that only publishes. */
+let createBound: ((...args: ConstructorParameters<typeof Delivery>) => Delivery) | undefined;
+
 /**
  * A message leased to this consumer. No other consumer receives the message until the lease expires.
  *
@@ -140,6 +143,18 @@ export class Delivery<Body = unknown, Result = unknown> {
     return delivery.#record;
   }
 
+  /** Used internally in place of the constructor, to create a job whose methods are bound. */
+  static create<Body>(
+    message: ReceivedMessage,
+    body: Body,
+    record: DeliveryRecord,
+  ): Delivery<Body> {
+    createBound ??= createBoundFactory(Delivery, (job) =>
+      #binding in job ? (job.#binding ??= [job, new Map()]) : undefined,
+    );
+    return createBound(message, body, record) as Delivery<Body>;
+  }
+
   constructor(message: ReceivedMessage, body: Body, record: DeliveryRecord) {
     this.id = message.id;
     this.originalId = message.originalId ?? message.id;
@@ -167,8 +182,6 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.maxFailures = message.maxFailures;
     this.backoff = message.backoff;
     this.#record = record;
-    // The hidden property that `bindMethods` defines would triple the time to create a job.
-    bindOnRead(this, (job) => (#binding in job ? (job.#binding ??= [job, new Map()]) : undefined));
   }
 
   /** The job's name, which is its attribute `name`. */
