@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -700,6 +701,63 @@ describe('a job that waits for its batch', () => {
     await consumer[method]();
     expect(await readStats()).toMatchObject({ ready: 2, failed: 0 });
     expect(batches).toEqual([]);
+  });
+
+  it.each([{}, { concurrency: 5 }])(
+    'is released when its topic is paused, with %o',
+    async (limits) => {
+      const topic = await createTopic([0, 1], limits);
+      const { batches } = record(topic, WAITING);
+      await leased(2);
+      await client.topics.pause('jobs');
+      await leased(0);
+      await topic.publish(2);
+      expect([batches, await readStats()]).toMatchObject([[], { ready: 3, failed: 0 }]);
+      await client.topics.resume('jobs');
+      await queue.idle();
+      expect(batches).toEqual([[0, 1, 2]]);
+    },
+  );
+
+  it.each([
+    [
+      'a batch',
+      (topic: Topic<number>, work: BatchHandler<number>) =>
+        topic.consumeBatch(work, { maxSize: 2, prefetch: 6 }),
+    ],
+    [
+      'a single job',
+      (topic: Topic<number>, work: BatchHandler<number>) =>
+        topic.consume((job) => work([job]), { prefetch: 6 }),
+    ],
+  ])('does not start behind %s once its topic is paused', async (_, consume) => {
+    const { opened, open } = gate();
+    const calls: number[][] = [];
+    consume(await createTopic(numbers(6)), (jobs) => {
+      calls.push(bodiesOf(jobs));
+      return opened;
+    });
+    await leased(6);
+    await client.topics.pause('jobs');
+    await delay(600);
+    open();
+    await leased(0);
+    expect(calls).toHaveLength(1);
+    await client.topics.resume('jobs');
+    await queue.idle();
+    expect(calls.flat()).toEqual(numbers(6));
+  });
+
+  it('does not start if its topic was paused while the process was blocked', async () => {
+    const pause = `await fetch('${queue.url}/v1/topics/jobs/pause', { method: 'POST' })`;
+    const { batches } = record(await createTopic(numbers(6)), { maxSize: 2, prefetch: 4 }, () => {
+      if (batches.length !== 2) return undefined;
+      execFileSync(process.execPath, ['--input-type=module', '-e', pause]);
+      return Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+    });
+    await until('the second batch has run', () => batches[1]);
+    await leased(0);
+    expect(batches).toHaveLength(2);
   });
 
   it('runs after resume', async () => {

@@ -164,7 +164,7 @@ export class LeaseExtender {
 
   /**
    * Marks a delivery as being handled and notifies the cluster by extending the delivery's lease. Returns `false` if
-   * the lease is lost or could not be extended.
+   * the lease is lost or could not be extended, or if the delivery is paused.
    */
   async announce(record: JobRecord): Promise<boolean> {
     this.begin(record);
@@ -174,7 +174,7 @@ export class LeaseExtender {
 
   /**
    * Checks that prefetched messages are still leased by extending their leases, and drops the ones that are not.
-   * Resolves to the deliveries whose request failed.
+   * Resolves to the deliveries that must not start, because they are paused or their request failed.
    */
   confirm(records: readonly JobRecord[]): Promise<JobRecord[]> {
     return this.#extendAndWait(records, this.#options.prefetchSettler);
@@ -297,13 +297,13 @@ export class LeaseExtender {
     }
   }
 
-  /** Extends leases, and resolves to the deliveries whose request failed. Deliveries whose lease is lost are dropped. */
+  /** Extends leases, drops the lost ones, and resolves to the deliveries that are paused or whose request failed. */
   #extendAndWait(records: readonly JobRecord[], settler: Settler): Promise<JobRecord[]> {
     return new Promise((resolve) => {
       const failed: JobRecord[] = [];
       let left = records.length;
       this.#extendAll(records, performance.now(), settler, (record, result) => {
-        if (result === undefined) failed.push(record);
+        if (result === undefined || isPaused(result)) failed.push(record);
         else if (!result.ok) this.drop(record);
         if (--left === 0) resolve(failed);
       });
@@ -327,6 +327,8 @@ export class LeaseExtender {
           if (item.token !== record.token) return done(record, undefined);
           if (settlement.ok && this.#leave(record)) {
             this.keep(record, (extended ??= newLease(sinceMs, endsMs)));
+            // The job must be confirmed again before it starts, because the pause may last.
+            if (isPaused(settlement) && !isHandled(record)) extended.confirmedMs = -Infinity;
             // The duration changed while this request was in flight, so the next periodic check could be too late.
             const isTooShort = item.leaseMs < this.#leaseMs;
             if (isTooShort || isSpared !== this.#spared.has(record)) this.extendNow([record]);
@@ -361,6 +363,9 @@ export class LeaseExtender {
 
 /** Receives the result of an extension. The result is `undefined` if the request failed. */
 type OnExtension = (record: JobRecord, result: Settlement | undefined) => void;
+
+/** Returns whether an extension reports that the job's topic or key is paused. */
+const isPaused = (result: Settlement): boolean => result.ok && result.paused === true;
 
 const isHandled = (record: JobRecord): boolean => record.tableIndex !== undefined;
 

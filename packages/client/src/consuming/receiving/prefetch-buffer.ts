@@ -27,7 +27,7 @@ interface PrefetchBufferOptions {
 }
 
 /**
- * Holds received messages until a handler is free. A message can be canceled, expire or lose its lease while it waits,
+ * Holds received messages until a handler is free. A message can be canceled or paused, expire or lose its lease while it waits,
  * so the buffer checks each message before returning it.
  */
 export class PrefetchBuffer<Body> {
@@ -160,7 +160,7 @@ export class PrefetchBuffer<Body> {
     if (ended.lease !== undefined) this.#options.releaseExpired(ended);
   }
 
-  /** Asks the cluster whether the messages that are likely to start soon are still leased to this consumer. */
+  /** Asks the cluster whether the messages that are likely to start soon are still leased and not paused. */
   async #confirm(): Promise<void> {
     const { extender, freeSlots, onConfirmed } = this.#options;
     const count = Math.min(Math.max(1, freeSlots(), 2 * this.#shifted), MESSAGES_PER_CALL_MAX);

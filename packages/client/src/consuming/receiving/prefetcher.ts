@@ -120,6 +120,7 @@ export class Prefetcher<Body> {
       },
     );
     this.#receiver = new Receiver(options, {
+      onPaused: () => this.#releaseWaitingBatch(),
       onWaiting: () => this.#resumeSettling(),
       isWanted: (receive) => this.#isCurrent(receive),
     });
@@ -254,6 +255,13 @@ export class Prefetcher<Body> {
       if (this.#keepsOrder) this.#buffer.releaseLast(this.#buffer.size);
       this.#release([record]);
     }
+  }
+
+  /** Returns the jobs of a paused topic, which could otherwise stay leased for the whole wait. */
+  #releaseWaitingBatch(): void {
+    if (!this.isCollecting) return;
+    this.#collector?.cancelAlarm();
+    this.#buffer.releaseLast(this.#buffer.size);
   }
 
   get #keepsOrder(): boolean {
@@ -580,6 +588,9 @@ export class Prefetcher<Body> {
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();
+    // The response may have gone unread while a batch blocked the process, and a pause may have followed it.
+    if (this.#collector !== undefined && nowMs - sentMs > WAITING_MS_MAX)
+      lease.confirmedMs = sentMs;
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
     // bodies.
     for (const message of messages) {

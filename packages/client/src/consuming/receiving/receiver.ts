@@ -36,8 +36,10 @@ export interface ReceiverOptions {
   readonly onReceiveError: (error: RrmqError) => void;
 }
 
-/** Connects a receiver to the prefetcher while the node holds a request. */
-export interface HoldHooks {
+/** Connects a receiver to the prefetcher while a request is in flight. */
+interface ReceiverHooks {
+  /** Called when the node refuses a request because the topic is paused. The request is retried. */
+  readonly onPaused: () => void;
   /** Called when the node starts to hold a request that was expected to end at once. */
   readonly onWaiting: () => void;
   /** Returns whether a request still describes the room that the consumer has. */
@@ -135,14 +137,14 @@ function confirmSettlements(receive: Receive, results = '[]'): boolean {
 /** Sends a consumer's requests for messages, and reports when they keep failing. */
 export class Receiver {
   readonly #options: ReceiverOptions;
-  readonly #hooks: HoldHooks;
+  readonly #hooks: ReceiverHooks;
   /** Time of the first failure since the last successful request. */
   #failingSinceMs: number | undefined;
   #isReported = false;
   /** Whether interim responses are known to arrive. Without them, a held request would delay its settlements. */
   #getsInterims = false;
 
-  constructor(options: ReceiverOptions, hooks: HoldHooks) {
+  constructor(options: ReceiverOptions, hooks: ReceiverHooks) {
     this.#options = options;
     this.#hooks = hooks;
   }
@@ -203,6 +205,7 @@ export class Receiver {
         return received && { ...received, reply, sentMs, respondedMs };
       },
       shouldRetry: (error) => {
+        if (error.code === 'paused') this.#hooks.onPaused();
         this.#failingSinceMs ??= performance.now();
         if (performance.now() - this.#failingSinceMs >= OUTAGE_MS) this.#report(error);
         return (
