@@ -44,6 +44,7 @@ def describe(outcome: Outcome) -> Json:
         "progress": outcome.progress[-1] if outcome.progress else None,
         "output": outcome.output,
         "reason": outcome.reason,
+        "children": outcome._child_counts if outcome._child_counts["total"] else None,
         "steps": [
             {"name": name, "phase": each.phase, "attempts": each.errors} for name, each in steps.items()
         ],
@@ -51,7 +52,8 @@ def describe(outcome: Outcome) -> Json:
 
 
 def to_message_options(source: Json) -> Json:
-    return convert(source.get("message", {}), name="name", max_failures="maxFailures")
+    names = {"priority": "priority", "attributes": "attributes", "max_failures": "maxFailures"}
+    return convert(source.get("message", {}), name="name", **names)
 
 
 def play(engine: str, scenario: Json) -> Json:

@@ -156,6 +156,15 @@ def to_child(op: Json, index: int | None = None) -> Json:
     return body | {key: op[key] for key in ("fails", "error", "do") if key in op}
 
 
+def to_single_calls(op: Json) -> Json:
+    single = {name: value for name, value in op.items() if name != "count"}
+    return {"all": [single | {"index": at} for at in range(op["count"])]}
+
+
+def name_failures(outcomes: list[Any]) -> list[Any]:
+    return ["JobFailed" if isinstance(each, rrmq.JobFailed) else each for each in outcomes]
+
+
 class Worker:
     """The state that the jobs of one worker share, like the module-level variables of an application."""
 
@@ -239,12 +248,23 @@ class Scope(Generic[JobType]):
                 raise create_error(op.get("error", {"name": "Outage"}), self.caught)
         return op.get("do", {"value": name})
 
+    def list_options(self, op: Json) -> Json:
+        options = convert(op, key="key", priority="priority", attributes="attributes", inherit="inherits")
+        return options | self.worker.child_options.get(self.topic(op), {})
+
     def call(self, op: Json) -> Any:
-        options = convert(op, key="key") | self.worker.child_options.get(self.topic(op), {})
-        if "count" not in op:
-            return self.job.call(op["call"], self.topic(op), to_child(op), **options)
-        bodies = [to_child(op, index) for index in range(op["count"])]
-        return self.job.call_many(op["call"], self.topic(op), bodies, **options)
+        body = to_child(op, op.get("index"))
+        name = f"{op['call']}:{op['index']}" if "index" in op else op["call"]
+        return self.job.call(name, self.topic(op), body, **self.list_options(op))
+
+    def call_many(self, op: Json) -> Any:
+        name, others = op["callMany"], op.get("others", {})
+        bodies = (
+            others.get(str(at), {"effect": name, "do": op.get("do", {"value": at})})
+            for at in range(op["count"])
+        )
+        options = self.list_options(op) | convert(op, return_exceptions="settle")
+        return self.job.call_many(name, self.topic(op), bodies, **options)
 
     def guard(self, op: Json) -> Any:
         return self.job.guard(op["guard"], **convert(op, before="before", removed="removed"))
@@ -327,8 +347,12 @@ class ThreadScope(Scope[rrmq.Job]):
                 return [None, *(self.run(each) for each in programs)][-1]
             case {"step": name}:
                 return self.step(name, op)
+            case {"call": _, "count": _}:
+                return self.run(to_single_calls(op))
             case {"call": _}:
                 return self.call(op)
+            case {"callMany": _}:
+                return name_failures(self.call_many(op))
             case {"sleep": name, "ms": ms}:
                 return self.job.sleep(name, ms / 1000)
             case {"signal": name}:
@@ -431,8 +455,12 @@ class AsyncScope(Scope[rrmq.AsyncJob]):
                 return [None, *[await self.run(each) for each in programs]][-1]
             case {"step": name}:
                 return await self.step(name, op)
+            case {"call": _, "count": _}:
+                return await self.run(to_single_calls(op))
             case {"call": _}:
                 return await self.call(op)
+            case {"callMany": _}:
+                return name_failures(await self.call_many(op))
             case {"sleep": name, "ms": ms}:
                 return await self.job.sleep(name, ms / 1000)
             case {"signal": name}:

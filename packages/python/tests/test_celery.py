@@ -57,6 +57,7 @@ EXPECTED: dict[str, object] = {
     "Run tasks in sequence": 15,
     "Run tasks in parallel": [1, 2, 3],
     "Combine parallel results": 6,
+    "Handle a failed parallel task": "failed",
     "Repeat at an interval": 2,
     "Repeat at a local time": {f"{day} 22:00" for day in ("Sun", "Mon", "Tue", "Wed", "Thu")},
     "Repeat on a month's first Saturday": None,

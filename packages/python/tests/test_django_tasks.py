@@ -334,6 +334,20 @@ def test_options_and_steps_work_on_the_backends_for_tests(app: App, name: str) -
     assert [each.args for each in app.backend.results] == [["b"]]
 
 
+@pytest.mark.parametrize("name", ["invert_all", "invert_all_async"])
+def test_a_task_calls_other_tasks_as_its_children(app: App, name: str) -> None:
+    app.start()
+    result = reach(getattr(app.tasks, name).enqueue())
+    assert result.return_value == [0.5, True, 0.5, ["acme", 9]]
+    assert app.backend.get_topic().message(result.id).children == rrmq.ChildCounts(4, 3, 1)
+
+
+@pytest.mark.parametrize("name", ["invert_all", "invert_all_async"])
+def test_children_run_on_the_immediate_backend(app: App, name: str) -> None:
+    app.configure(path=IMMEDIATE)
+    assert getattr(app.tasks, name).enqueue().return_value == [0.5, True, 0.5, None]
+
+
 @pytest.mark.parametrize("name", ["ship", "ship_async"])
 @pytest.mark.parametrize(("answer", "attempts"), [("raise", 1), ("retry", 2)])
 def test_the_final_error_of_a_step_finishes_its_task_once(

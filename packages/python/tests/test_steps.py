@@ -156,9 +156,9 @@ def test_an_early_signal_is_kept_and_a_wait_can_time_out(topic: rrmq.Topic) -> N
 
 def test_a_fan_out_can_exceed_one_request(topic: rrmq.Topic) -> None:
     topic.start(
-        lambda job: job.call_many("n", topic, range(260)) if job.body is None else job.body, concurrency=20
+        lambda job: job.call_many("n", topic, range(1100)) if job.body is None else job.body, concurrency=20
     )
-    assert topic.publish_and_wait(None, timeout=TIMEOUT) == list(range(260))
+    assert topic.publish_and_wait(None, timeout=TIMEOUT) == list(range(1100))
 
 
 @pytest.mark.parametrize("redrives_child", [False, True])

@@ -364,7 +364,7 @@ def test_a_job_maps_a_task_over_its_arguments(jobs: rrmq.Topic) -> None:
     @jobs.task(name="in_thread")
     def in_thread() -> object:
         job: rrmq.Job = in_thread.job
-        with pytest.raises(ValueError, match="shorter"):
+        with pytest.raises(ValueError, match="same length"):
             job.call_many("invalid", greet, [date.min], [])
         return job.call_many("greet", greet, [date.min, date.max], ["Ada", "Bo"], priority=9)
 

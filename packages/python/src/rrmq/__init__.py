@@ -13,7 +13,7 @@ from ._consuming.options import WorkerOptions
 from ._consuming.sync_worker import Job, PolicySteps, Worker, run
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages.codec import ChildOptions, Message, MessageOptions
-from ._messages.stored import Failure, OpenStep, StoredMessage
+from ._messages.stored import ChildCounts, Failure, OpenStep, StoredMessage
 from ._steps.policy import StepPolicy
 from ._steps.tasks import RaceResult
 from ._sync import Client, Topic, connect
@@ -33,6 +33,7 @@ __all__ = [
     "AsyncTopic",
     "AsyncTopics",
     "AsyncWorker",
+    "ChildCounts",
     "ChildOptions",
     "Client",
     "ClientOptions",

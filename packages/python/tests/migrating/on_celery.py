@@ -368,6 +368,14 @@ def combine(side: CelerySide) -> object:
     return get(celery.chord(add.s(each, 1) for each in range(3))(total.s()))
 
 
+@row("Handle a failed parallel task")
+def combine_with_failure(side: CelerySide) -> object:
+    try:
+        return celery.chord([add.s(1, 1), add.s(1, None)])(total.s()).get(timeout=TIMEOUT)
+    except celery.exceptions.ChordError:
+        return "failed"
+
+
 @task()
 def tick() -> None:
     note("tick")

@@ -367,6 +367,20 @@ def combine(side: RrmqSide) -> object:
     return get(tasks, tasks.publish(name="chord"))
 
 
+@row("Handle a failed parallel task")
+def combine_with_failure(side: RrmqSide) -> object:
+    tasks, parts = side.open("failed-chord"), [rrmq.Message([1, x], name="add") for x in (1, None)]
+
+    def chord(job: rrmq.Job) -> object:
+        first, second = job.call_many("outcomes", tasks, parts, return_exceptions=True)
+        if first != 2 or not isinstance(second, rrmq.JobFailed):
+            return "wrong outcomes"
+        return sum(job.call_many("parts", tasks, parts))
+
+    tasks.start({"add": add, "chord": chord})
+    return get(tasks, tasks.publish(name="chord"))
+
+
 @row("Repeat at an interval")
 def repeat(side: RrmqSide) -> object:
     tasks = side.open("tick")

@@ -17,6 +17,9 @@ from .schema import to_json
 if TYPE_CHECKING:
     from opentelemetry.trace import Span
 
+# The attributes of the W3C's standards, which a job can have although this process does not trace.
+TRACE_ATTRIBUTES = ("traceparent", "tracestate", "baggage")
+
 
 def is_tracing() -> bool:
     """Returns whether the application has registered a tracer provider."""

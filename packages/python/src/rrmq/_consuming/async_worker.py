@@ -4,13 +4,14 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from contextvars import Context, copy_context
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, cast, overload
 
 from typing_extensions import Never, Self, Unpack
 
 from .._common.call_shapes import NO_BODY
 from .._common.durations import Duration
 from .._common.schema import Schema
+from .._errors import JobFailed
 from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
 from .._messages.delivery import Delivery, current_delivery
@@ -19,6 +20,7 @@ from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
 from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
+from .._steps.children import describe_child, describe_children
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import AsyncSignalLoop
@@ -32,8 +34,6 @@ from .job import (
     BaseJob,
     StepContext,
     current_consumer,
-    describe_child,
-    describe_children,
 )
 from .middleware import Handler, call_handler_async, check_handler, check_middleware
 from .options import Middleware, WorkerOptions
@@ -116,12 +116,17 @@ class AsyncJob(BaseJob[Body]):
     async def call(self, name: str, task: TaskRef[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
     @overload
     async def call(
+        self, name: str, task: TaskRef[...], /, *args: Any, inherit: bool, **kwargs: Any
+    ) -> Any: ...
+    @overload
+    async def call(
         self,
         /,
         name: str,
         topic: str | BaseTopic[T, Result],
         body: T | Message[T] = NO_BODY,
         *extra: Never,
+        inherit: bool = False,
         **options: Unpack[ChildOptions],
     ) -> Result: ...
     async def call(self, /, *args: Any, **kwargs: Any) -> Any:
@@ -130,10 +135,13 @@ class AsyncJob(BaseJob[Body]):
         Pass a topic and a body, or a task and its arguments. The child has the task's options, except for a
         declared `dedup_id`, and the result is in its JSON form.
 
+        With `inherit=True`, the child takes this job's key, priority and attributes, unless it has its own.
+        A task that declares a parameter named `inherit` gets that keyword instead.
+
         Canceling the calling task does not cancel the child.
         """
         child = describe_child(args, kwargs)
-        return (await self._durable().call(child))[0]
+        return await self._durable().call(child)
 
     @overload
     async def call_many(
@@ -142,6 +150,8 @@ class AsyncJob(BaseJob[Body]):
         topic: TaskRef[...],
         bodies: Iterable[Any],
         *more: Iterable[Any],
+        return_exceptions: bool = False,
+        inherit: bool = False,
         **options: Unpack[ChildOptions],
     ) -> list[Any]: ...
     @overload
@@ -150,17 +160,37 @@ class AsyncJob(BaseJob[Body]):
         name: str,
         topic: str | BaseTopic[T, Result],
         bodies: Iterable[T | Message[T]],
+        *,
+        return_exceptions: Literal[False] = False,
+        inherit: bool = False,
         **options: Unpack[ChildOptions],
     ) -> list[Result]: ...
+    @overload
     async def call_many(
-        self, name: str, topic: Any, bodies: Any, *more: Any, **options: Unpack[ChildOptions]
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        bodies: Iterable[T | Message[T]],
+        *,
+        return_exceptions: bool,
+        inherit: bool = False,
+        **options: Unpack[ChildOptions],
+    ) -> list[Result | JobFailed]: ...
+    async def call_many(
+        self,
+        name: str,
+        topic: Any,
+        bodies: Any,
+        *more: Any,
+        return_exceptions: bool = False,
+        inherit: bool = False,
+        **options: Unpack[ChildOptions],
     ) -> list[Any]:
-        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on.
-
-        With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
-        """
-        children = describe_children(name, topic, (bodies, *more), options)
-        return await self._durable().call(children)
+        """Works like `Job.call_many`. Canceling the calling task does not cancel the children."""
+        children = describe_children(
+            name, topic, (bodies, *more), options, inherit=inherit, return_exceptions=return_exceptions
+        )
+        return await self._durable().call_many(children)
 
     async def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker."""

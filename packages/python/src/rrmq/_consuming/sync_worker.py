@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import Context
 from functools import partial
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, cast, overload
 
 from typing_extensions import Never, Self, Unpack
 
@@ -14,6 +14,7 @@ from .._common.call_shapes import NO_BODY
 from .._common.durations import Duration
 from .._common.log import log
 from .._common.schema import Schema
+from .._errors import JobFailed
 from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
 from .._messages.delivery import Delivery, current_delivery
@@ -22,6 +23,7 @@ from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
 from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef
+from .._steps.children import describe_child, describe_children
 from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import SignalLoop
@@ -35,8 +37,6 @@ from .job import (
     BaseJob,
     StepContext,
     current_consumer,
-    describe_child,
-    describe_children,
 )
 from .middleware import Handler, call_handler, check_handler, check_middleware
 from .options import Middleware, WorkerOptions
@@ -131,6 +131,8 @@ class Job(BaseJob[Body]):
     @overload
     def call(self, name: str, task: TaskRef[P], /, *args: P.args, **kwargs: P.kwargs) -> Any: ...
     @overload
+    def call(self, name: str, task: TaskRef[...], /, *args: Any, inherit: bool, **kwargs: Any) -> Any: ...
+    @overload
     def call(
         self,
         /,
@@ -138,6 +140,7 @@ class Job(BaseJob[Body]):
         topic: str | BaseTopic[T, Result],
         body: T | Message[T] = NO_BODY,
         *extra: Never,
+        inherit: bool = False,
         **options: Unpack[ChildOptions],
     ) -> Result: ...
     def call(self, /, *args: Any, **kwargs: Any) -> Any:
@@ -145,9 +148,12 @@ class Job(BaseJob[Body]):
 
         Pass a topic and a body, or a task and its arguments. The child has the task's options, except for a
         declared `dedup_id`, and the result is in its JSON form.
+
+        With `inherit=True`, the child takes this job's key, priority and attributes, unless it has its own.
+        A task that declares a parameter named `inherit` gets that keyword instead.
         """
         child = describe_child(args, kwargs)
-        return self._durable().call(child)[0]
+        return self._durable().call(child)
 
     @overload
     def call_many(
@@ -156,6 +162,8 @@ class Job(BaseJob[Body]):
         topic: TaskRef[...],
         bodies: Iterable[Any],
         *more: Iterable[Any],
+        return_exceptions: bool = False,
+        inherit: bool = False,
         **options: Unpack[ChildOptions],
     ) -> list[Any]: ...
     @overload
@@ -164,17 +172,45 @@ class Job(BaseJob[Body]):
         name: str,
         topic: str | BaseTopic[T, Result],
         bodies: Iterable[T | Message[T]],
+        *,
+        return_exceptions: Literal[False] = False,
+        inherit: bool = False,
         **options: Unpack[ChildOptions],
     ) -> list[Result]: ...
+    @overload
     def call_many(
-        self, name: str, topic: Any, bodies: Any, *more: Any, **options: Unpack[ChildOptions]
+        self,
+        name: str,
+        topic: str | BaseTopic[T, Result],
+        bodies: Iterable[T | Message[T]],
+        *,
+        return_exceptions: bool,
+        inherit: bool = False,
+        **options: Unpack[ChildOptions],
+    ) -> list[Result | JobFailed]: ...
+    def call_many(
+        self,
+        name: str,
+        topic: Any,
+        bodies: Any,
+        *more: Any,
+        return_exceptions: bool = False,
+        inherit: bool = False,
+        **options: Unpack[ChildOptions],
     ) -> list[Any]:
-        """Runs child jobs in parallel, as the steps `name:0`, `name:1` and so on.
+        """Runs up to 100,000 child jobs in parallel, as one step, and returns their results in order.
 
         With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
+        They must have the same length, except for `itertools.repeat`, `cycle` and `count`.
+
+        The first child that fails permanently raises `JobFailed`. With `return_exceptions`, the call waits
+        for every child, and returns a `JobFailed` in place of each missing result. `inherit` works as in
+        `call`.
         """
-        children = describe_children(name, topic, (bodies, *more), options)
-        return self._durable().call(children)
+        children = describe_children(
+            name, topic, (bodies, *more), options, inherit=inherit, return_exceptions=return_exceptions
+        )
+        return self._durable().call_many(children)
 
     def sleep(self, name: str, duration: Duration) -> None:
         """Waits for `duration` without occupying a worker.

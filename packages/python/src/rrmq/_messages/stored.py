@@ -34,11 +34,20 @@ class OpenStep:
     """A step or a signal that a job waits for."""
 
     name: str
-    kind: Literal["run", "call", "signal", "sleep", "dependency"]
+    kind: Literal["run", "call", "calls", "signal", "sleep", "dependency"]
     until: datetime | None
     """The end of the backoff, the sleep or the timeout."""
     error: str | None
     """The last error of the step, or the reason why the last signal was invalid."""
+
+
+@dataclass(frozen=True)
+class ChildCounts:
+    """The progress of the children of a job, over all of its calls so far."""
+
+    total: int
+    completed: int
+    failed: int
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,6 +84,8 @@ class StoredMessage(Generic[Body, Result]):
     """The time at which the job was completed or became a dead letter."""
     waits_for: list[OpenStep] = field(default_factory=list)
     """Up to 20 of the open steps of a waiting job."""
+    children: ChildCounts | None = None
+    """The counts of the job's children, or `None` if it has not called any."""
     _fields: Json = field(repr=False)
     _codec: TopicCodec = field(repr=False, compare=False)
 
@@ -115,6 +126,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
     def parse_time(text: str | None) -> datetime | None:
         return parse_timestamp(text) if text else None
 
+    counts = fields.get("children")
     return StoredMessage(
         id=fields["id"],
         original_id=fields.get("originalId") or fields["id"],
@@ -139,6 +151,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
             OpenStep(each["name"], each["kind"], parse_time(each.get("until")), each.get("error"))
             for each in fields.get("waitsFor", ())
         ],
+        children=ChildCounts(counts["total"], counts["completed"], counts["failed"]) if counts else None,
         _fields=fields,
         _codec=codec,
     )

@@ -1,10 +1,11 @@
 """What schedules and child jobs need from a task."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Generic, ParamSpec
 
 from typing_extensions import Self, Unpack
 
+from .._common.json import Json
 from .._messages.codec import ChildOptions, Message
 from .._transport.transport import Transport
 from .producer import BaseTopic
@@ -12,10 +13,17 @@ from .producer import BaseTopic
 P = ParamSpec("P")
 
 
-class TaskRef(Generic[P]):
-    _topic: BaseTopic[Any, Any]
+class ChildTask:
+    """A task that a job can call."""
+
+    _topic_name: str
+    # The options from `using`.
+    _overrides: Json
 
     def using(self, **options: Unpack[ChildOptions]) -> Self:
+        raise NotImplementedError
+
+    def _has_parameter(self, name: str) -> bool:
         raise NotImplementedError
 
     def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
@@ -23,7 +31,32 @@ class TaskRef(Generic[P]):
         raise NotImplementedError
 
     def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
-        raise NotImplementedError
+        message = self._to_call(args, kwargs)
+        # A child cannot share the result of its duplicate, so a declared ID would fail the parent.
+        message.options["dedup_id"] = self._overrides.get("dedup_id")
+        message.options.pop("dedup_until", None)
+        message.options.pop("on_duplicate", None)
+        return message
+
+
+class TaskRef(ChildTask, Generic[P]):
+    _topic: BaseTopic[Any, Any]
 
     async def _create_topic(self, sender: Transport) -> None:
         raise NotImplementedError
+
+
+# Each function recognizes the tasks of a framework, such as Django.
+task_adapters: list[Callable[[object], ChildTask | None]] = []
+
+
+def to_child_task(target: object) -> ChildTask | None:
+    if isinstance(target, ChildTask):
+        return target
+    return next((task for adapt in task_adapters if (task := adapt(target))), None)
+
+
+def merge_overrides(earlier: Json, options: Mapping[str, object]) -> Json:
+    # A message cannot have both a delay and a time.
+    replaced = {"delay": None, "deliver_at": None} if options.keys() & {"delay", "deliver_at"} else {}
+    return {**earlier, **replaced, **options}

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from .._common.json import Json
+from .fan_out import FanOut
 from .journal import Key, Kind, Place, Step
 from .order import ReplayOrder
 from .policy import StepPolicy
@@ -70,7 +71,11 @@ class Unwind:
     """Tells the caller that the run has ended."""
 
 
-Reply = Start | Finished | Unwind
+class Split:
+    """Tells the caller of a `call_many` that an earlier release has recorded a step for each child."""
+
+
+Reply = Start | Finished | Unwind | Split
 
 
 @dataclass(frozen=True)
@@ -130,9 +135,10 @@ class Call:
     fields: Json = field(default_factory=dict)
     topic: str = ""
     message: bytes = b""
-    # The calls of one `call_many` share this object.
+    fan_out: FanOut | None = None
+    # The calls of a split `call_many` share this object.
     group: object = None
-    # The name that the handler has given to a `call_many` or a signal queue, whose steps have a suffix.
+    # The name that the handler has given to a split `call_many` or a signal queue, whose steps have a suffix.
     series: str | None = None
 
     # The ledger owns the remaining fields.
@@ -147,7 +153,7 @@ class Call:
     is_overtaken: bool = False
     # Whether the call followed a failure that has escaped, so that the next attempt may not make it.
     is_optional: bool = False
-    # Whether the child has the key and the topic of its job.
+    # Whether a child has the key and the topic of its job.
     shares_key: bool = False
     # The scope and the outcome of the function's latest attempt in this run.
     inner: Scope | None = None
@@ -156,3 +162,7 @@ class Call:
     @property
     def key(self) -> Key:
         return self.kind == "signal", self.name
+
+    @property
+    def has_children(self) -> bool:
+        return self.kind in ("call", "calls")

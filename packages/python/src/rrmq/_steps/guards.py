@@ -20,12 +20,11 @@ class Guard(NamedTuple):
 
 
 def _find(journal: Journal, name: str) -> Step | None:
-    """Returns the step of a call with this name, or the first step of such a signal queue or `call_many`."""
+    """Returns the step of a call with this name, or the first step of such a signal queue or split call."""
     for key in ((False, name), (True, name), (True, f"{name}#1")):
         if (step := journal.steps.get(key)) and step.phase != "kept":
             return step
-    child = journal.steps.get((False, f"{name}:0"))
-    return child if child and child.kind == "call" else None
+    return journal.find_split(name)
 
 
 class Guards:

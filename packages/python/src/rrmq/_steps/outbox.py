@@ -8,7 +8,8 @@ from typing import Literal
 from .._common.contract import RECORDED_STEPS_MAX
 from .._common.json import Json
 from .._messages.codec import count_fitting
-from .calls import Call
+from .calls import Call, CallState
+from .fan_out import FanOut
 
 # A child that a full or paused topic has refused is tried again after this time.
 REFUSED_SECONDS = 2.0
@@ -22,7 +23,7 @@ class Update:
 
     @property
     def is_child(self) -> bool:
-        return self.purpose == "wait" and self.call.kind == "call"
+        return self.purpose == "wait" and self.call.has_children
 
     @property
     def result(self) -> bytes | None:
@@ -53,6 +54,8 @@ class Outbox:
     def __init__(self) -> None:
         self._updates: deque[Update] = deque()
         self._children: dict[str, _Children] = {}
+        # The recorded calls of `call_many` that have unpublished children.
+        self.fan_outs: dict[Call, FanOut] = {}
         self._notes: list[Json] = []
         self.marks = 0
 
@@ -87,6 +90,25 @@ class Outbox:
         notes = [] if updates else self._notes[:RECORDED_STEPS_MAX]
         return Batch(updates, notes, topic if has_children else None) if updates or notes else None
 
+    def peek_fan_out(self, now: float) -> tuple[Call, FanOut] | None:
+        """Returns a call whose next page is due. Pages follow all the updates that `peek` returns."""
+        return next(((call, each) for call, each in self.fan_outs.items() if each.retry_at <= now), None)
+
+    def list_publishing(self) -> list[Call]:
+        """Returns the calls with unpublished children for which the handler is waiting."""
+        return [call for call in self.fan_outs if call.state is CallState.WAITING]
+
+    def note_published(self, call: Call, fan_out: FanOut, count: int) -> None:
+        fan_out.note_published(count)
+        if fan_out.is_published:
+            self.fan_outs.pop(call, None)
+        else:
+            self.fan_outs[call] = fan_out
+
+    def drop_fan_outs(self) -> None:
+        """Leaves the remaining children to the job's next run, unless a running function waits for them."""
+        self.fan_outs = {call: each for call, each in self.fan_outs.items() if call.scope.is_in_function}
+
     def confirm(self, batch: Batch) -> None:
         del self._notes[: len(batch.notes)]
         for update in batch.updates:
@@ -111,16 +133,19 @@ class Outbox:
 
     def list_refused(self) -> dict[str, float]:
         """Returns the topics that have refused a child, each with the time of the next try."""
-        return {
-            name: each.retry_at for name, each in self._children.items() if each.updates and each.retry_at
-        }
+        times = [(name, each.retry_at) for name, each in self._children.items() if each.updates]
+        times += [(call.topic, each.retry_at) for call, each in self.fan_outs.items()]
+        # The earliest time of a topic comes last, and replaces the others.
+        return {name: at for name, at in sorted(times, reverse=True) if at}
 
     def list_children(self, topic: str) -> list[Call]:
-        return [each.call for each in self._children[topic].updates]
+        updates = self._children[topic].updates if topic in self._children else ()
+        return [*(each.call for each in updates), *(each for each in self.fan_outs if each.topic == topic)]
 
     def discard(self, batch: Batch) -> None:
         """Gives up after a permanent error. If a child may be the cause, the other updates are kept."""
         self._children.clear()
+        self.fan_outs.clear()
         if batch.topic is None:
             self._updates.clear()
             self._notes.clear()

@@ -75,6 +75,8 @@ class RunFinisher:
         is_behind = has_returned and not ledger.may_complete()
         self._dispatcher.match_calls(is_nested_only=not has_returned)
         is_late = self._turns.has_passed(self._lifecycle.drain_deadline)
+        if not has_returned:
+            ledger.outbox.drop_fan_outs()
         if not has_returned and not is_late:
             self._dispatcher.start_functions(is_nested_only=True)
             self._dispatcher.pass_results(is_nested_only=True)

@@ -18,8 +18,9 @@ from .._handlers.step_errors import load_error
 from .._messages.codec import encode
 from .._messages.delivery import Delivery
 from .._platform.loop import await_on
-from .caller import Attempt, Caller, Children, Inbox, Work
-from .calls import Call, Finished, Outcome, Race, RaceFailure, Reply, Start
+from .caller import Attempt, Caller, Inbox, Work
+from .calls import Call, Finished, Outcome, Race, RaceFailure, Reply, Split, Start
+from .children import Children
 from .conflicts import refuse_change
 from .host import StepHost
 from .policy import StepPolicy
@@ -223,12 +224,23 @@ class TaskCaller(Caller):
             raise asyncio.CancelledError
         return self._check_verdict(await await_on(self._run.evaluate(guard)))
 
-    async def call(self, children: Children) -> list[Any]:
+    async def call(self, children: Children) -> Any:
         replies, inbox = self._create_inbox()
-        calls = self._create_children(children, inbox)
+        with self._calling(self._create_child(children, inbox)):
+            return children.load_result(self._receive(await replies.get()).step)
+
+    async def call_many(self, children: Children) -> list[Any]:
+        replies, inbox = self._create_inbox()
+        if not (call := self._create_fan_out(children, inbox)):
+            return []
+        with self._calling(call):
+            if not isinstance(reply := await replies.get(), Split):
+                return self._receive_fan_out(reply, children)
+        results: dict[Call, Any] = dict.fromkeys(calls := self._split(call))
         with self._calling(*calls):
-            steps = {each.call: each.step for each in [self._receive(await replies.get()) for _ in calls]}
-        return [children.load_result(steps[call]) for call in calls]
+            for _ in calls:
+                self._receive_part(await replies.get(), children, results)
+        return list(results.values())
 
     async def sleep(self, name: str, duration: Duration) -> None:
         replies, inbox = self._create_inbox()

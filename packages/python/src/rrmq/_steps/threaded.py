@@ -10,8 +10,9 @@ from .._handlers.returned import require_finished
 from .._messages.delivery import Delivery
 from .._platform.loop import block_on
 from .._platform.threads import SimpleQueue
-from .caller import Caller, Children, Suspended, Work
-from .calls import Call, Finished, Reply, Start
+from .caller import Caller, Suspended, Work
+from .calls import Call, Finished, Reply, Split, Start
+from .children import Children
 from .host import StepHost
 from .policy import StepPolicy
 
@@ -57,12 +58,23 @@ class ThreadCaller(Caller):
             raise Suspended
         return self._check_verdict(block_on(self._run.evaluate(guard)))
 
-    def call(self, children: Children) -> list[Any]:
+    def call(self, children: Children) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        calls = self._create_children(children, inbox.put)
+        with self._calling(self._create_child(children, inbox.put)):
+            return children.load_result(self._receive(inbox.get()).step)
+
+    def call_many(self, children: Children) -> list[Any]:
+        inbox: SimpleQueue[Reply] = SimpleQueue()
+        if not (call := self._create_fan_out(children, inbox.put)):
+            return []
+        with self._calling(call):
+            if not isinstance(reply := inbox.get(), Split):
+                return self._receive_fan_out(reply, children)
+        results: dict[Call, Any] = dict.fromkeys(calls := self._split(call))
         with self._calling(*calls):
-            steps = {each.call: each.step for each in (self._receive(inbox.get()) for _ in calls)}
-        return [children.load_result(steps[call]) for call in calls]
+            for _ in calls:
+                self._receive_part(inbox.get(), children, results)
+        return list(results.values())
 
     def sleep(self, name: str, duration: Duration) -> None:
         inbox: SimpleQueue[Reply] = SimpleQueue()

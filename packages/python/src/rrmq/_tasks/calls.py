@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from .._admin.topics import TopicSettings
@@ -12,6 +13,9 @@ from .._common.json import Json
 TOPIC_DEFAULTS: TopicSettings = {"max_failures": 1, "max_crashes": 3, "retention": timedelta(days=1)}
 
 _BODY_TYPES = {"args": list, "kwargs": dict, "priority": int, "run_after": str}
+
+# Reading a signature takes longer than the rest of a call, and a fan-out has many calls of one task.
+recall_signature = lru_cache(maxsize=1024)(read_signature)
 
 
 class Declaration(NamedTuple):
@@ -25,7 +29,7 @@ class Declaration(NamedTuple):
 
 def check_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
     # A decorator can supply arguments, so the function that it wraps does not count.
-    signature = read_signature(task.function, follow_wrapped=False)
+    signature = recall_signature(task.function, follow_wrapped=False)
     try:
         signature.bind(*([None] if task.takes_context else []), *args, **kwargs)
     except TypeError as error:

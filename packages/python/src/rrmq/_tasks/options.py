@@ -13,7 +13,7 @@ from .._common.json import Json
 from .._errors import RrmqError
 from .._messages.codec import TopicCodec
 from .._messages.validation import check_message
-from .calls import Declaration
+from .calls import Declaration, recall_signature
 
 # A format string with the names of the task's parameters, or a function that takes the task's arguments.
 Identifier = str | Callable[..., object]
@@ -91,7 +91,7 @@ def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
 def _evaluate(identifier: Identifier, task: Declaration, args: list[Any], kwargs: Json) -> object:
     # Binding gives the same value whether an argument is positional, named or left to its default.
     context = [None] if task.takes_context else []
-    bound = read_signature(task.function).bind(*context, *args, **kwargs)
+    bound = recall_signature(task.function).bind(*context, *args, **kwargs)
     bound.apply_defaults()
     if isinstance(identifier, str):
         return identifier.format_map(bound.arguments)

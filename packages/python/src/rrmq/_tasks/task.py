@@ -10,7 +10,7 @@ from weakref import WeakSet
 from typing_extensions import Self, Unpack
 
 from .._admin.topics import create_if_missing, encode_settings
-from .._common.call_shapes import check_options
+from .._common.call_shapes import check_options, read_signature
 from .._common.durations import Duration
 from .._common.json import Json
 from .._common.receipt import AwaitableReceipt, Receipt
@@ -23,7 +23,7 @@ from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._platform.process import can_start_loop, has_green_sockets
 from .._publishing.producer import BaseTopic
-from .._publishing.task_ref import TaskRef
+from .._publishing.task_ref import TaskRef, merge_overrides
 from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .async_marks import async_method, mark_async
@@ -109,6 +109,7 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         self.func: Callable[P, R] = function
         self.name: str = options.pop("name")
         self._topic = topic
+        self._topic_name = topic.name
         self._declaration = Declaration(self.name, function, options)
         self._overrides: Json = {}
         self._definition = Definition(function)
@@ -157,9 +158,7 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         """Returns a copy whose calls have these options of `topic.publish`, such as `delay`."""
         check_options(options, ChildOptions.__annotations__)
         task = self.__copy__()
-        # A message cannot have both a delay and a time.
-        replaced = {"delay": None, "deliver_at": None} if options.keys() & {"delay", "deliver_at"} else {}
-        task._overrides = {**self._overrides, **replaced, **options}
+        task._overrides = merge_overrides(self._overrides, options)
         return task
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
@@ -192,17 +191,12 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         check_arguments(self._declaration, args, kwargs)
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
+    def _has_parameter(self, name: str) -> bool:
+        return name in read_signature(self.func).parameters
+
     def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
         check_arguments(self._declaration, args, kwargs)
         return self._to_message(args, kwargs)
-
-    def _to_child(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
-        message = self._to_call(args, kwargs)
-        # A child cannot share the result of its duplicate, so a declared ID would fail the parent.
-        message.options["dedup_id"] = self._overrides.get("dedup_id")
-        message.options.pop("dedup_until", None)
-        message.options.pop("on_duplicate", None)
-        return message
 
     async def _create_topic(self, sender: Transport) -> None:
         await create_if_missing(sender, self._topic.name, encode_settings(TOPIC_DEFAULTS))

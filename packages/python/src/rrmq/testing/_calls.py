@@ -75,6 +75,8 @@ class RecordedJob:
         at = self.published_at
         fields: Json = {"state": outcome.state, "deliveries": outcome.runs, "failures": outcome.failures}
         fields |= {"startedAt": at, "progress": outcome.progress[-1] if outcome.progress else None}
+        if outcome._child_counts["total"]:
+            fields["children"] = outcome._child_counts
         if outcome.state == "completed":
             return fields | {"completedAt": at, "result": outcome.result}
         return fields | {

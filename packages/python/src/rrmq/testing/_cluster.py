@@ -5,7 +5,7 @@ import json
 from collections import deque
 from collections.abc import Callable
 from copy import deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from functools import partial
 from time import monotonic
@@ -24,6 +24,7 @@ from .._handlers.settlements import Settlement
 from .._messages.codec import _FIELDS, MessageOptions, TopicCodec
 from .._messages.delivery import JSON_TYPE, Delivery
 from ._activity import Threads
+from ._children import StoredFanOut
 from ._clock import Clock
 from ._outcome import Outcome, Published, Step
 from ._output import OutputStore
@@ -90,6 +91,8 @@ class StoredJob:
         self.error: BaseException | None = None
         self.progress: list[Any] = []
         self.children: list[Json] = []
+        self.child_counts = {"total": 0, "completed": 0, "failed": 0}
+        self.fan_outs: dict[str, StoredFanOut] = {}
         # Reports the end of a child to its parent.
         self.on_end: Callable[..., None] | None = None
         self._cluster = cluster
@@ -212,7 +215,7 @@ class Cluster:
     def add_child(self, parent: StoredJob, name: str, message: Json) -> None:
         step, topic = parent.steps.by_key[False, name], message["topic"]
         step["topic"] = topic
-        parent.children.append(message)
+        parent.child_counts["total"] += 1
 
         def end(id: str, result: object, reason: str | None) -> None:
             if reason is None and not parent.steps.admit_results(result):
@@ -223,6 +226,29 @@ class Cluster:
             else:
                 step["errors"].append(reason)
                 parent.steps.finish(step, "failed", reason=reason, child={"id": id})
+
+        self._publish_child(parent, message, end)
+
+    def add_fan_out(self, parent: StoredJob, name: str) -> None:
+        step = parent.steps.by_key[False, name]
+        step["topic"] = step["children"]["topic"]
+        parent.child_counts["total"] += step["children"]["total"]
+        parent.fan_outs[name] = StoredFanOut(parent.steps, step)
+
+    def add_children(self, parent: StoredJob, name: str, start: int, messages: list[Json]) -> int:
+        """Publishes a page of a `call_many`, and returns the number of children that it has by now."""
+        fan_out = parent.fan_outs[name]
+        for message in messages[len(fan_out.children) - start :]:
+            self._publish_child(parent, message, partial(fan_out.end, fan_out.add()))
+        return len(fan_out.children)
+
+    def _publish_child(self, parent: StoredJob, message: Json, on_end: Callable[..., None]) -> None:
+        topic = message["topic"]
+        parent.children.append(message)
+
+        def end(id: str, result: object, reason: str | None) -> None:
+            parent.child_counts["completed" if reason is None else "failed"] += 1
+            on_end(id, result, reason)
 
         if topic in self.answers:
             answer = self.answers[topic]
@@ -239,6 +265,10 @@ class Cluster:
             key: Step(step["kind"], step["phase"], step.get("result"), step["errors"])
             for key, step in job.steps.by_key.items()
         }
+        for name, fan_out in job.fan_outs.items():
+            if steps[False, name].phase == "completed":
+                results = [each.get("result") for each in fan_out.children]
+                steps[False, name] = replace(steps[False, name], result=results)
         is_completed = job.state == "completed"
         return Outcome(
             state="completed" if is_completed else "dead",
@@ -254,6 +284,7 @@ class Cluster:
             output_truncated=job.output.is_truncated,
             follow_ups=[to_published(each) for each in job.ack.get("publish", ())],
             children=[to_published(each) for each in job.children],
+            _child_counts=job.child_counts,
             _result=job.topic.codec.result.load(job.ack.get("result")) if is_completed else None,
         )
 

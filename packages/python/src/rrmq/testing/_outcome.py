@@ -13,9 +13,12 @@ class Step:
     kind: Kind
     phase: Phase
     result: Any = None
-    """The JSON form of the result, or of a signal's payload."""
+    """The JSON form of the result, or of a signal's payload.
+
+    `call_many` has a list, with `None` for a failure.
+    """
     errors: list[str] = field(default_factory=list)
-    """The messages of the function's failed attempts, or of the signals that were invalid."""
+    """The messages of the function's failed attempts, of the invalid signals, or of the failed children."""
 
 
 @dataclass(frozen=True)
@@ -60,6 +63,7 @@ class Outcome:
     follow_ups: list[Published]
     """The messages from `job.publish`, which are not run."""
     children: list[Published]
+    _child_counts: dict[str, int] = field(repr=False)
     _result: Any = field(repr=False)
 
     @property

@@ -72,6 +72,8 @@ class StepStore:
                     continue
             for name in update.keys() & {"after", "within", "queue", "strict", "guarded"}:
                 step.setdefault(name, update[name])
+            if "children" in update:
+                step.setdefault("children", {**update["children"], "published": 0})
             if "invalid" in update:
                 self._drop_signal(step, update["invalid"]["reason"])
             elif "reopen" in update:

@@ -203,3 +203,34 @@ def report_connection() -> list[int]:
 for number in range(15):
     exec(f"@task\ndef query_{number}(): return report_connection()")
     exec(f"@task\nasync def query_async_{number}(): return await sync_to_async(report_connection)()")
+
+
+@task
+@options(dedup_id="{number}")
+def invert(number: int) -> float:
+    return 1 / number
+
+
+@task(takes_context=True)
+async def read_job(context: Any) -> object:
+    return [context.job.key, context.job.priority] if hasattr(context, "job") else None
+
+
+def _describe(outcomes: list[Any]) -> object:
+    return ["ZeroDivision" in each.reason if isinstance(each, rrmq.JobFailed) else each for each in outcomes]
+
+
+@task(takes_context=True, priority=100)
+@options(key="acme")
+@durable
+def invert_all(context: Any) -> object:
+    outcomes = context.job.call_many("invert", invert, [2, 0, 2], return_exceptions=True)
+    return _describe([*outcomes, context.job.call("read", read_job, inherit=True)])
+
+
+@task(takes_context=True, priority=100)
+@options(key="acme")
+@durable
+async def invert_all_async(context: Any) -> object:
+    outcomes = await context.job.call_many("invert", invert, [2, 0, 2], return_exceptions=True)
+    return _describe([*outcomes, await context.job.call("read", read_job, inherit=True)])

@@ -19,7 +19,8 @@ if TYPE_CHECKING or django.VERSION >= (6, 0):
     from ..._tasks.options import TaskOptions
     from ..._tasks.periodic import periodic
     from ._backend import Backend, enqueue_on_commit, enqueue_on_commit_of
-    from ._context import JobContext, durable
+    from ._context import JobContext
+    from ._durable import durable
     from ._options import options
 else:
     # The import itself must succeed, because Celery and Huey import the module `tasks` of every app.

@@ -1,21 +1,11 @@
-"""The context that gives a task its job, on this backend and on those that run tasks in tests."""
+"""The context that gives a task its job."""
 
-import inspect
-from collections.abc import Callable
 from dataclasses import dataclass
-from functools import wraps
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any
 
 from django.tasks import TaskContext
 
-from ..._errors import Reject
-from ._options import check_function, read_strict_steps
-
-F = TypeVar("F", bound=Callable[..., Any])
-
 if TYPE_CHECKING:
-    from ...testing import Outcome
-
     # Django's type stubs declare the base class as generic and not frozen.
     @dataclass(kw_only=True)
     class JobContext(TaskContext[..., Any]):
@@ -28,55 +18,3 @@ else:
         """A task's context. Its `job` is an `rrmq.Job`, or an `rrmq.AsyncJob` in an async task."""
 
         job: Any
-
-
-def durable(function: F) -> F:
-    """Provides `context.job` on every backend. Put it below `@task(takes_context=True)`.
-
-    On another backend, such as the immediate one, the steps run in `rrmq.testing.run_handler`.
-    """
-    check_function(function, "durable")
-    if next(iter(inspect.signature(function).parameters), None) != "context":
-        raise TypeError(f'The first parameter of {function.__name__} must be "context".')
-
-    def add_job(context: object, job: object) -> JobContext:
-        if not isinstance(context, TaskContext):
-            raise TypeError(f"Declare {function.__name__} with @task(takes_context=True).")
-        return JobContext(task_result=context.task_result, job=job)
-
-    @wraps(function)
-    def call(context: object, /, *args: Any, **kwargs: Any) -> Any:
-        if isinstance(context, JobContext):
-            return function(context, *args, **kwargs)
-        from ...testing import run_handler
-
-        # The value bypasses the job, so that the backend applies its own rules to it.
-        values = []
-
-        def handle(job: object) -> None:
-            values.append(function(add_job(context, job), *args, **kwargs))
-
-        _check_completed(run_handler(handle, max_failures=1, strict_steps=read_strict_steps(call)))
-        return values[-1]
-
-    @wraps(function)
-    async def call_async(context: object, /, *args: Any, **kwargs: Any) -> Any:
-        if isinstance(context, JobContext):
-            return await function(context, *args, **kwargs)
-        from ...testing import run_handler_async
-
-        values = []
-
-        async def handle(job: object) -> None:
-            values.append(await function(add_job(context, job), *args, **kwargs))
-
-        strict_steps = read_strict_steps(call_async)
-        _check_completed(await run_handler_async(handle, max_failures=1, strict_steps=strict_steps))
-        return values[-1]
-
-    return cast(F, call_async if inspect.iscoroutinefunction(function) else call)
-
-
-def _check_completed(outcome: "Outcome") -> None:
-    if outcome.state == "dead":
-        raise outcome.error or Reject(outcome.reason)
