@@ -259,7 +259,8 @@ interface OptionTypes {
   topic: sdk.TopicOptions;
   defineTopic: sdk.DefineTopicOptions & sdk.DefineNamedTopicOptions<never>;
   defineJob: sdk.JobDefinition;
-  child: Parameters<sdk.Delivery['call']>[3] & object;
+  child: sdk.ChildOptions;
+  children: sdk.CallManyOptions;
   updateJob: sdk.JobUpdate;
   settings: object;
   ensureTopics: sdk.CallOptions;
@@ -276,6 +277,7 @@ interface OptionTypes {
   guard: sdk.GuardOptions;
   waitForSignal: sdk.WaitForSignalOptions;
   signal: sdk.SignalOptions;
+  watch: sdk.WatchOptions;
   steps: sdk.StepsOptions;
   output: sdk.OutputOptions;
   listFlows: sdk.ListFlowsOptions;

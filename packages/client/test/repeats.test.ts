@@ -137,7 +137,9 @@ const SAFE: Write[] = [
 /** The requests of handlers and waits, the settlements that `settle` replaces, and the upload that `backup.test.ts` repeats. */
 const OTHER_SAFE =
   `ack nack release reject extend progress checkLeases updateJob recordSteps recordStepBatch
-  getStepChanges resumeJob appendOutput waitForMany getResults restoreBackup`.split(/\s+/);
+  addChildren getStepChanges resumeJob appendOutput waitForMany getResults restoreBackup`.split(
+    /\s+/,
+  );
 
 function expectEndpoint([first]: readonly Seen[], endpoint: Write[1]): void {
   const { method, path } =

@@ -75,6 +75,14 @@ function guard<Result>(work: () => Result): Result | undefined {
   }
 }
 
+/** Returns the names of the attributes that hold a trace context, in the W3C format and that of the registered propagator. */
+export const listTraceAttributes = (): string[] => [
+  'traceparent',
+  'tracestate',
+  'baggage',
+  ...(guard(() => registry().propagation?.fields()) ?? []),
+];
+
 type Carrier = Record<string, string>;
 
 const GETTER: TextMapGetter<Readonly<Carrier>> = {

@@ -6,6 +6,7 @@ import { SCHEMA, type TopicDefinition, type TopicTarget } from '../common/topic-
 import { MessagingSpan, isTracing, withJobName } from '../common/tracing.ts';
 import { encodeInline } from '../messages/detached-bodies.ts';
 import {
+  type MessageFields,
   type NewMessage,
   asReceived,
   encodeMessage,
@@ -54,7 +55,7 @@ export function encodeAddressed(
     const json = encodeInline(encodeMessage(message.body, fields, `${name}.body`));
     const problem = messageProblem(json);
     if (problem !== undefined) throw invalidCall('invalid-body', `${name}: ${problem}.`);
-    const validation = validate(isHandle ? target[SCHEMA] : undefined, message, `${name}.body`);
+    const validation = validateBody(isHandle ? target[SCHEMA] : undefined, message, `${name}.body`);
     span?.end();
     return { topic, members: `"topic":${JSON.stringify(topic)},${json.slice(1, -1)}`, validation };
   } catch (error) {
@@ -63,7 +64,18 @@ export function encodeAddressed(
   }
 }
 
-function validate(
+/** Validates and serializes the options that several messages share. Each JSON member has a leading comma. */
+export function encodeSharedFields(
+  tracer: MessageTracer,
+  topic: string,
+  fields: MessageFields,
+): string {
+  const { members } = encodeAddressed(tracer, topic, { ...fields, body: null }, 'options');
+  return members.slice(`"topic":${JSON.stringify(topic)},"body":null`.length);
+}
+
+/** Throws if a body is invalid. With an asynchronous schema, the returned promise rejects instead. */
+export function validateBody(
   schema: Validator<unknown> | undefined,
   message: NewMessage,
   name: string,

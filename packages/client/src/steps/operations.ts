@@ -11,8 +11,16 @@ import {
   topicName,
 } from '../common/topic-definition.ts';
 import type { JobParts } from '../handlers/job.ts';
-import { type MessageFields, asReceived } from '../messages/message-codec.ts';
+import { asReceived } from '../messages/message-codec.ts';
 import { encodeAddressed } from '../publishing/addressed-message.ts';
+import { ChildList } from './child-list.ts';
+import {
+  type CallManyOptions,
+  type ChildOptions,
+  type Parent,
+  checkSwitch,
+  resolveChildFields,
+} from './child-options.ts';
 import { type StepError, restoreChildError } from './step-errors.ts';
 import { type Policy, parsePolicy } from './step-policy.ts';
 import type { JobStep, StepContext, StepPolicy, WaitForSignalOptions } from './step-types.ts';
@@ -58,7 +66,14 @@ export interface WaitOperation {
   readonly toError?: (step: JobStep, error: StepError) => Error;
 }
 
-export type Operation = RunOperation | WaitOperation;
+/** The children of `job.callMany`, which are published after their step is recorded. */
+export interface FanOutOperation extends Omit<WaitOperation, 'kind'> {
+  readonly kind: 'calls';
+  readonly children: ChildList;
+  readonly settles: boolean;
+}
+
+export type Operation = RunOperation | WaitOperation | FanOutOperation;
 
 export function runOperation(
   work: RunOperation['work'],
@@ -79,11 +94,13 @@ export function runOperation(
 
 export function callOperation(
   { publishing }: JobParts,
+  parent: Parent,
   target: TopicTarget,
   body: unknown,
-  options: MessageFields,
+  given: ChildOptions,
 ): Operation {
-  checkOptions('call()', options, OPTIONS.child);
+  checkOptions('call()', given, OPTIONS.child);
+  const options = resolveChildFields(parent, given);
   // The message is encoded later, so it gets a copy that is safe from changes by the handler.
   const message = { ...options, body: asReceived(body, options.contentType, 'body').sent };
   return {
@@ -96,6 +113,36 @@ export function callOperation(
     },
     validate: createValidator(isTopicObject(target) ? target[RESULT_SCHEMA] : undefined, 'result'),
     toError: (step, error) => restoreChildError(topicName(target), message, step, error),
+  };
+}
+
+export function fanOutOperation(
+  { publishing }: JobParts,
+  parent: Parent,
+  target: TopicTarget,
+  bodies: readonly unknown[],
+  given: CallManyOptions,
+): Operation {
+  checkOptions('callMany()', given, OPTIONS.children);
+  const { settle, ...options } = given;
+  checkSwitch('settle', settle);
+  const fields = resolveChildFields(parent, options);
+  const children = new ChildList(target, bodies, fields);
+  const { topic, total, largestBytes } = children;
+  const settles = settle === true;
+  return {
+    kind: 'calls',
+    children,
+    settles,
+    child: { topic, key: fields.key },
+    async encode() {
+      await children.prepare(publishing);
+      const plan = { topic, total, largestBytes, ...(settles && { settle }) };
+      return `,"children":${JSON.stringify(plan)}`;
+    },
+    validate: createValidator(isTopicObject(target) ? target[RESULT_SCHEMA] : undefined, 'result'),
+    toError: (step, error) =>
+      restoreChildError(topic, children.getMessage(step.children?.failedIndex ?? 0), step, error),
   };
 }
 

@@ -77,7 +77,9 @@ export class RunDispatcher {
       if (next !== undefined || waiting.length + stalled.length > 0) this.#turns.wake();
       return true;
     }
-    if (isBusy) return true;
+    const [unread] = survey.unread;
+    if (unread !== undefined) this.#link.start(() => this.#read(journal, unread));
+    if (isBusy || unread !== undefined) return true;
     if (next === undefined && stalled.length === 0) return false;
     if (next === undefined && this.awaitsMissing(survey)) return true;
     if (!this.#slot.take()) return true;
@@ -103,6 +105,16 @@ export class RunDispatcher {
     if (this.#host.isStopping()) this.#lifecycle.handBack(0);
     else this.#slot.stall(survey);
     return true;
+  }
+
+  async #read(journal: StepJournal, call: StepCall): Promise<void> {
+    try {
+      await this.#calls.read(journal, call);
+    } catch (error) {
+      // An ending run would otherwise repeat a request that keeps failing.
+      if (this.#lifecycle.ending !== undefined && call.state === 'recorded') call.state = 'stopped';
+      throw error;
+    }
   }
 
   /**

@@ -95,7 +95,7 @@ export class RunFinisher {
     calls.match(journal, !hasReturned);
     if (this.#lifecycle.ending !== ending) return undefined;
     const survey = calls.survey(journal, !hasReturned);
-    const offered = hasReturned ? { ...survey, next: undefined, stalled: [] } : survey;
+    const offered = hasReturned ? { ...survey, next: undefined, stalled: [], unread: [] } : survey;
     // `drainMs` does not apply to a run that hands its job back, because a stopping consumer has
     // its own timeout.
     const isTimed = ending.kind === 'threw' || ending.kind === 'lost';

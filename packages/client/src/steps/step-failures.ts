@@ -2,7 +2,7 @@ import { stringifyExact } from '../common/exact-json.ts';
 import { withCauses } from '../handlers/failure-text.ts';
 import { Reject, classNameOf, isExpected, isSnooze } from '../handlers/handler-errors.ts';
 import type { FailedRace, FailedRaces } from './failed-races.ts';
-import type { Scope, StepCall } from './step-call.ts';
+import { type Scope, type StepCall, callsChildren } from './step-call.ts';
 import { type StepError, firstLineOf, recordChildError, restoreError } from './step-errors.ts';
 import type { LeasedJob, RecordedStep } from './step-journal.ts';
 import type { StepRecorder } from './step-recorder.ts';
@@ -62,7 +62,7 @@ export class StepFailures {
     const restored =
       (operation.kind === 'run' ? undefined : operation.toError?.(step, error)) ??
       restoreError(error);
-    const remedy = operation.kind === 'call' ? 'redrive-child' : 'redrive';
+    const remedy = callsChildren(operation.kind) ? 'redrive-child' : 'redrive';
     const isCaught = phase === 'caught';
     const callsBefore = scope.calls.length;
     const failure: Failure = { call, error, remedy, order, attempt, callsBefore, isCaught };
@@ -73,6 +73,28 @@ export class StepFailures {
     this.isCleaningUp ||= remedy === 'redrive' && (outcome !== undefined || isCurrent);
     this.isLatestFatal = true;
     return restored;
+  }
+
+  /**
+   * Notes the errors of the children that a fan-out has collected. They are one failure, which counts as caught unless the
+   * scope throws one of them, or throws anything before its next call.
+   */
+  collect(call: StepCall, step: RecordedStep, errors: ReadonlyMap<Error, StepError>): void {
+    const [error] = errors.values();
+    if (error === undefined) return;
+    const failure: Failure = {
+      call,
+      error,
+      remedy: 'redrive-child',
+      order: step.order ?? 0,
+      attempt: 1,
+      callsBefore: call.scope.calls.length,
+      isCaught: step.phase !== 'failed',
+    };
+    for (const each of errors.keys()) this.#received.set(each, failure);
+    // A recorded call that is still missing shows that an earlier run has acted on these outcomes.
+    const isOpen = step.phase === 'completed' && call.order.missing === undefined;
+    if (isOpen || !failure.isCaught) this.#undecided.add(failure);
   }
 
   /** Records the failures that a scope has received as caught, because it has made another call or has returned. */

@@ -44,6 +44,8 @@ const RULES = {
   policies: 'The count of a retry policy survives crashes, and a long backoff suspends the job.',
   reruns: 'A redrive with `fromStep` forgets that step and all later ones.',
   'fan-out': "A fan-out that is wider than its topic's limit proceeds in parts.",
+  'call-many':
+    'One step publishes many children once each, and returns their outcomes in order. Children can inherit the context of their parent.',
   isolation: 'One bad job never fails another.',
   acks: 'A job is acked only if its work ran.',
   leases: "A worker follows the topic's lease, and aborts a handler whose job is gone.",

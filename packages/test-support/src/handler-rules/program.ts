@@ -30,17 +30,32 @@ export interface Policy {
   readonly timeoutMs?: number;
 }
 
+interface ChildOptions {
+  readonly topic?: string;
+  readonly key?: string;
+  readonly priority?: number;
+  readonly attributes?: Record<string, string>;
+  /** Sets the option `inherit`. */
+  readonly inherits?: true;
+}
+
 /** The durable calls. A step function and a child job each run an effect that has the name of the call. */
 type DurableCall =
   /** With `context`, which needs a `policy`, the function uses its argument. */
   | ({ readonly step: string; readonly policy?: Policy; readonly context?: true } & Work)
   /** The default topic is `child`. With `count`, that many children run in parallel and return their index. */
+  | ({ readonly call: string; readonly count?: number } & ChildOptions & Work)
+  /**
+   * Makes one `job.callMany`. A child runs its program in `others`, or else an effect that returns its index or the value
+   * of `do`. With `settle`, the list has `JobFailed` in the place of each failure.
+   */
   | ({
-      readonly call: string;
-      readonly topic?: string;
-      readonly key?: string;
-      readonly count?: number;
-    } & Work)
+      readonly callMany: string;
+      readonly count: number;
+      readonly settle?: true;
+      readonly do?: Program;
+      readonly others?: Record<number, Program>;
+    } & ChildOptions)
   | { readonly sleep: string; readonly ms: number }
   /** Returns the payload or `timeout`. With `schema`, only a number is valid. */
   | { readonly signal: string; readonly timeoutMs?: number; readonly schema?: 'number' }
@@ -124,7 +139,17 @@ type Value =
   /** Returns the key of the enclosing step's context, with a number in place of the job's ID and time, as in `job1:0:charge`. */
   | { readonly read: 'idempotencyKey' }
   /** A field of the job, or of the dead job in `onDead`. It must have the same name in all SDKs. */
-  | { readonly field: 'name' | 'body' | 'key' | 'priority' | 'crashes' | 'redrives' | 'death' }
+  | {
+      readonly field:
+        | 'name'
+        | 'body'
+        | 'key'
+        | 'priority'
+        | 'attributes'
+        | 'crashes'
+        | 'redrives'
+        | 'death';
+    }
   /** Returns whether the reason of the dead job in `onDead` contains this text. */
   | { readonly reasonHas: string }
   /** Appends an item to the list that the program returns, in place. */

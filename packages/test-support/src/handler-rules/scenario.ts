@@ -42,6 +42,8 @@ const hooks = z
 const message = z
   .strictObject({
     name,
+    priority: z.number(),
+    attributes: z.record(name, z.string()),
     maxFailures: z.number(),
     maxCrashes: z.number(),
     dedupId: name,
@@ -88,6 +90,7 @@ const status = z
     /** The differences from an earlier run that the timeline shows, for all steps that have one. */
     differences: z.record(name, z.enum(['added', 'removed', 'moved'])),
     stepCount: z.number(),
+    children: z.strictObject({ total: z.number(), completed: z.number(), failed: z.number() }),
   })
   .partial();
 

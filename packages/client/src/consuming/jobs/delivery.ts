@@ -22,11 +22,13 @@ import { encodeResult } from '../../messages/json-value.ts';
 import type { MessageFields } from '../../messages/message-codec.ts';
 import type { InputOf, TopicTarget } from '../../publishing/addressed-message.ts';
 import { FollowUps } from '../../publishing/follow-ups.ts';
+import type { CallManyOptions, ChildOptions } from '../../steps/child-options.ts';
 import type { Ending } from '../../steps/execution-host.ts';
 import type { Execution } from '../../steps/execution.ts';
 import {
   type Operation,
   callOperation,
+  fanOutOperation,
   runOperation,
   signalOperation,
   sleepOperation,
@@ -256,12 +258,12 @@ export class Delivery<Body = unknown, Result = unknown> {
     name: string,
     topic: Target,
     body: InputOf<Target>,
-    options?: Omit<MessageFields, 'dedupUntil' | 'onDuplicate'>,
+    options?: ChildOptions,
   ): Promise<ResultOf<Target>>;
   call(
     name: string,
     topic: TopicTarget,
-    ...[body, given, extra]: [unknown?, MessageFields?, unknown?]
+    ...[body, given, extra]: [unknown?, ChildOptions?, unknown?]
   ): Promise<unknown> {
     // A job cannot be suspended inside a step function.
     if (this.#record.execution?.isInStepFunction === true) noteWait();
@@ -272,7 +274,45 @@ export class Delivery<Body = unknown, Result = unknown> {
         given,
         extra,
       ]);
-      return callOperation(parts, topic, body, options);
+      return callOperation(parts, this, topic, body, options);
+    });
+  }
+
+  /**
+   * Publishes one child job for each of up to 100,000 bodies, exactly once, and returns their results in the same order.
+   * The call counts as one step. Rejects with `JobFailed` as soon as a child fails. A resumed handler must pass the same
+   * bodies, so compute them from the job's body or from the result of a step.
+   */
+  callMany<Target extends TopicTarget>(
+    name: string,
+    topic: Target,
+    bodies: readonly InputOf<Target>[],
+    options?: CallManyOptions & { readonly settle?: false | undefined },
+  ): Promise<ResultOf<Target>[]>;
+  /** Waits for every child, and returns the outcomes in order. The `reason` of a failed child is a `JobFailed`. */
+  callMany<Target extends TopicTarget>(
+    name: string,
+    topic: Target,
+    bodies: readonly InputOf<Target>[],
+    options: CallManyOptions & { readonly settle: true },
+  ): Promise<PromiseSettledResult<ResultOf<Target>>[]>;
+  /** Returns the outcomes of the children with `settle`, and otherwise their results. */
+  callMany<Target extends TopicTarget>(
+    name: string,
+    topic: Target,
+    bodies: readonly InputOf<Target>[],
+    options: CallManyOptions,
+  ): Promise<ResultOf<Target>[] | PromiseSettledResult<ResultOf<Target>>[]>;
+  callMany(
+    name: string,
+    topic: TopicTarget,
+    bodies: readonly unknown[],
+    options: CallManyOptions = {},
+  ): Promise<unknown[]> {
+    if (this.#record.execution?.isInStepFunction === true) noteWait();
+    return this.#addStep(name, 'calls', (parts) => {
+      checkTarget('job.callMany', 'stepName, ', topic, bodies);
+      return fanOutOperation(parts, this, topic, bodies, options);
     });
   }
 

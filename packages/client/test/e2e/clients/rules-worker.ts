@@ -248,17 +248,44 @@ function perform(name: string, { fails = 0, error, do: body }: Work, scope: Scop
 }
 
 function call(
-  { call: name, topic = 'child', key, count, ...rest }: Having<'call'>,
+  {
+    call: name,
+    topic = 'child',
+    count,
+    key,
+    priority,
+    attributes,
+    inherits,
+    ...rest
+  }: Having<'call'>,
   scope: Scope,
 ): unknown {
+  const options = { key, priority, attributes, ...(inherits && { inherit: true }) };
   const start = (step: string, body: Program) =>
-    getDelivery(scope).call(step, scope.worker.prefix + topic, body, { key });
+    getDelivery(scope).call(step, scope.worker.prefix + topic, body, options);
   if (count === undefined) return start(name, { effect: name, ...rest });
   return Promise.all(
     Array.from({ length: count }, (_, value) =>
       start(`${name}:${value}`, { effect: name, do: { value }, ...rest }),
     ),
   );
+}
+
+function callMany(op: Having<'callMany'>, scope: Scope): unknown {
+  const { callMany: name, key, priority, attributes } = op;
+  const job = getDelivery(scope);
+  const topic = scope.worker.prefix + (op.topic ?? 'child');
+  const options = { key, priority, attributes, inherit: op.inherits };
+  const bodies = Array.from(
+    { length: op.count },
+    (_, value): Program => op.others?.[value] ?? { effect: name, do: op.do ?? { value } },
+  );
+  if (op.settle === undefined) return job.callMany(name, topic, bodies, options);
+  return job
+    .callMany(name, topic, bodies, { ...options, settle: true })
+    .then((all) =>
+      all.map((each) => (each.status === 'fulfilled' ? each.value : each.reason.name)),
+    );
 }
 
 async function runTry(op: Having<'try'>, scope: Scope): Promise<unknown> {
@@ -322,6 +349,7 @@ function run(op: Program, scope: Scope): unknown {
       : job().step(op.step, body, op.policy);
   }
   if ('call' in op) return call(op, scope);
+  if ('callMany' in op) return callMany(op, scope);
   if ('sleep' in op) return job().sleep(op.sleep, op.ms);
   if ('signal' in op) {
     const wait = job().waitForSignal(op.signal, {

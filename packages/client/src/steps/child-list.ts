@@ -1,0 +1,99 @@
+import { BODY_BYTES_MAX, CHILDREN_MAX, MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { wrongCall } from '../common/call-shapes.ts';
+import { invalidCall } from '../common/error.ts';
+import { parseExact } from '../common/exact-json.ts';
+import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
+import { encodeInline } from '../messages/detached-bodies.ts';
+import {
+  type MessageFields,
+  type NewMessage,
+  bodyOf,
+  encodeMessage,
+} from '../messages/message-codec.ts';
+import { utf8Length } from '../platform/bytes.ts';
+import {
+  type MessageTracer,
+  encodeSharedFields,
+  validateBody,
+} from '../publishing/addressed-message.ts';
+
+/** The size at which a page takes no further child. It keeps the log entries of a fan-out small. */
+const PAGE_CHARS_MAX = 1_000_000;
+
+/** The part of a request that is reserved for the lease token, the step name and the topic name. */
+const ENVELOPE_BYTES = 4096;
+
+/** The children of one `job.callMany`. They are serialized at once, so that the handler cannot change them. */
+export class ChildList {
+  readonly topic: string;
+  readonly #target: TopicTarget;
+  readonly #fields: MessageFields;
+  /** The JSON of each message, without the shared fields. */
+  readonly #messages: string[] = [];
+  #largestBytes = 0;
+  #sharedFields = '';
+
+  /** @throws {RrmqError} If there are too many bodies, or a body is not JSON. */
+  constructor(target: TopicTarget, bodies: readonly unknown[], fields: MessageFields) {
+    if (!Array.isArray(bodies))
+      throw wrongCall('job.callMany', 'an array of bodies', 'stepName, topic, [body, body]');
+    if (bodies.length > CHILDREN_MAX)
+      throw invalidCall(
+        'invalid-parameter',
+        `job.callMany() can publish at most ${CHILDREN_MAX} children, but received ${bodies.length} bodies. Split them into several calls, or give each child more work.`,
+      );
+    this.topic = topicName(target);
+    this.#target = target;
+    this.#fields = fields;
+    const content = { contentType: fields.contentType };
+    for (const [index, body] of bodies.entries()) {
+      const message = encodeMessage(body, content, `bodies[${index}]`);
+      const bytes =
+        message.detached[0]?.bytes.length ?? utf8Length(message.text) - '{"body":}'.length;
+      this.#largestBytes = Math.max(this.#largestBytes, bytes);
+      this.#messages.push(encodeInline(message));
+    }
+  }
+
+  get total(): number {
+    return this.#messages.length;
+  }
+
+  /** The size of the largest body, which lets the cluster refuse it before the first child. */
+  get largestBytes(): number {
+    return this.#largestBytes;
+  }
+
+  getMessage(index: number): NewMessage {
+    const content = parseExact(this.#messages[index] ?? '{}') as Parameters<typeof bodyOf>[0];
+    return { ...this.#fields, body: bodyOf(content) };
+  }
+
+  /** Validates the options and all bodies, and adds the trace context of the calling code. */
+  async prepare(tracer: MessageTracer): Promise<void> {
+    this.#sharedFields = encodeSharedFields(tracer, this.topic, this.#fields);
+    const bytesMax = BODY_BYTES_MAX - ENVELOPE_BYTES - utf8Length(this.#sharedFields);
+    const schema = isTopicObject(this.#target) ? this.#target[SCHEMA] : undefined;
+    for (const [index, json] of this.#messages.entries()) {
+      if (json.length > PAGE_CHARS_MAX && utf8Length(json) > bytesMax)
+        throw invalidCall(
+          'invalid-body',
+          `bodies[${index}] does not fit into a request of ${BODY_BYTES_MAX} bytes. Store the data elsewhere, and pass a reference to it.`,
+        );
+      const validation = schema && validateBody(schema, this.getMessage(index), `bodies[${index}]`);
+      if (validation !== undefined) await validation;
+    }
+  }
+
+  /** Returns the comma-separated messages of the page that starts with the child `from`. */
+  encodePage(from: number): string {
+    const page: string[] = [];
+    let chars = 0;
+    for (const json of this.#messages.slice(from, from + MESSAGES_PER_CALL_MAX)) {
+      chars += json.length + this.#sharedFields.length;
+      if (page.length > 0 && chars > PAGE_CHARS_MAX) break;
+      page.push(`${json.slice(0, -1)}${this.#sharedFields}}`);
+    }
+    return page.join(',');
+  }
+}

@@ -1,0 +1,72 @@
+/** Reads the outcomes of the children of a `job.callMany`, which its step does not contain. */
+import { Reject } from '../handlers/handler-errors.ts';
+import type { JobParts } from '../handlers/job.ts';
+import type { FanOutOperation } from './operations.ts';
+import type { StepCall } from './step-call.ts';
+import { type StepError, recordChildError, restoreChildError } from './step-errors.ts';
+import type { RecordedStep } from './step-journal.ts';
+import { listChildren } from './step-requests.ts';
+
+export interface ChildOutcomes {
+  /** The `order` of the step when the outcomes were read. A redrive of a child changes it. */
+  readonly order: number | undefined;
+  readonly all: PromiseSettledResult<unknown>[];
+  /** The errors of the dead and removed children, each with its recorded form. */
+  readonly failures: Map<Error, StepError>;
+  /** Set if the result of a completed child is not stored. */
+  droppedReason: string | undefined;
+}
+
+/** Returns whether a finished call has yet to read its outcomes. Without `settle`, a failed step says all that is needed. */
+export const lacksOutcomes = ({ kind, outcomes }: StepCall, step: RecordedStep): boolean =>
+  kind === 'calls' &&
+  outcomes?.order !== step.order &&
+  (step.phase === 'completed' || step.children?.settle === true);
+
+/** Returns the outcomes, or `undefined` if an operator has redriven a child since the step finished. */
+export async function readOutcomes(
+  parts: JobParts,
+  id: string,
+  step: RecordedStep,
+  { children, validate }: FanOutOperation,
+): Promise<ChildOutcomes | undefined> {
+  const outcomes: ChildOutcomes = {
+    order: step.order,
+    all: [],
+    failures: new Map(),
+    droppedReason: undefined,
+  };
+  const { all, failures } = outcomes;
+  for await (const page of listChildren(parts, id, step.name)) {
+    for (const { index, result, resultDropped, reason = '', ...child } of page) {
+      if (resultDropped === true) outcomes.droppedReason ??= reason;
+      if (child.state === 'completed') {
+        all[index] =
+          validate === undefined
+            ? { status: 'fulfilled', value: result }
+            : await settleValidation(validate(result));
+      } else if (child.state === 'dead' || child.state === 'removed') {
+        const own = { ...step, child, reason };
+        const recorded = recordChildError(own);
+        const error = restoreChildError(children.topic, children.getMessage(index), own, recorded);
+        failures.set(error, recorded);
+        all[index] = { status: 'rejected', reason: error };
+      } else return undefined;
+    }
+  }
+  return outcomes;
+}
+
+/** An invalid result is a rejection, because a retry would get the same value. */
+async function settleValidation(
+  validation: ReturnType<NonNullable<FanOutOperation['validate']>>,
+): Promise<PromiseSettledResult<unknown>> {
+  try {
+    const validated = await validation;
+    return validated.ok
+      ? { status: 'fulfilled', value: validated.body }
+      : { status: 'rejected', reason: new Reject(validated.error.reason) };
+  } catch (reason) {
+    return { status: 'rejected', reason };
+  }
+}
