@@ -53,6 +53,28 @@ async function failOrder(orders: Topic) {
   return { id, effects, fix: () => consume(true) };
 }
 
+describe('a job with a fan-out', () => {
+  it('has the counts of its children in its details, its step, its flow and the list', async () => {
+    const [extracts, cells] = [await create(), await create()];
+    await using _ = extracts.consume(
+      (job) => job.callMany('cell', cells, Array.from({ length: 1200 }), { settle: true }),
+      { idleMs: 0 },
+    );
+    const { id } = await extracts.publish(1);
+    await until('the wait', async () => (await extracts.message(id)).state === 'waiting');
+    const [first, second] = await cells.receive({ max: 2 });
+    await Promise.all([first?.ack(), second?.reject()]);
+
+    const counts = '1 of 1,200 completed, 1 failed';
+    const { out } = await run(`show ${extracts.name} ${id}`, onTerminal);
+    expect(out).toMatch(new RegExp(`^children +${counts}$`, 'm'));
+    expect(out).toContain(`│ children in "${cells.name}": ${counts}\n`);
+    const { ownFlow } = await extracts.message(id);
+    for (const line of [`peek ${extracts.name} --state waiting`, `flow show ${ownFlow}`])
+      expect((await run(line, onTerminal)).out).toContain(counts);
+  });
+});
+
 describe('rrmq dead redrive --from-step', () => {
   it('keeps the earlier steps of a job that changes topics', async () => {
     const [orders, other] = [await create(), await create()];

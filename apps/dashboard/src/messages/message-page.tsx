@@ -16,6 +16,7 @@ import { StepTimeline } from '../steps/step-timeline.tsx';
 import { BodyView, JsonTree } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
 import { ChangeActions } from './change-dialog.tsx';
+import { ChildCounts } from './child-counts.tsx';
 import { type Message, runMsOf, stateOf } from './content.ts';
 import { Explanation } from './explanation.tsx';
 import { History } from './message-history.tsx';
@@ -63,6 +64,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           ) : (
             <Explanation {...seen} />
           )}
+          <Children message={seen.message} />
           <OutputView {...seen} />
           <Steps {...seen} />
           <div class="columns">
@@ -163,6 +165,16 @@ function Result({ id, resultText, droppedResult }: Message) {
         </div>
       </div>
       <JsonTree source={resultText} />
+    </section>
+  );
+}
+
+function Children({ message: { children } }: Pick<Loaded, 'message'>) {
+  if (children === undefined) return null;
+  return (
+    <section class="card" aria-labelledby="children">
+      <h2 id="children">Children</h2>
+      <ChildCounts counts={children} />
     </section>
   );
 }

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatBytes, formatCount, formatDuration, plural } from '../format.ts';
 import { flowHref, messageHref, searchHref } from '../route.ts';
+import { ChildCounts } from './child-counts.tsx';
 import { type Listed, runMsOf, stateOf } from './content.ts';
 import { Moment } from './moment.tsx';
 import { InlineProgress } from './progress.tsx';
@@ -105,6 +106,11 @@ const COLUMNS = {
       ),
   },
   waits: { title: 'Waiting for', kind: 'text', cell: waitsOf },
+  children: {
+    title: 'Children',
+    kind: 'text',
+    cell: ({ children }) => children && <ChildCounts counts={children} />,
+  },
   progress: {
     title: 'Progress',
     kind: 'text',
@@ -156,7 +162,7 @@ const BY_STATE: Readonly<Record<string, ColumnNames>> = {
   delayed: ['state', 'body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
   retrying: ['body', 'lastFailure', 'key', 'failures', 'crashes', 'due'],
   scheduled: ['body', 'key', 'published', 'due'],
-  waiting: ['body', 'waits', 'lastFailure', 'step', 'published', 'due'],
+  waiting: ['body', 'waits', 'children', 'lastFailure', 'step', 'published', 'due'],
   dead: ['body', 'reason', 'key', 'failures', 'crashes', 'died'],
   completed: ['body', 'result', 'duration', 'worker', 'completed'],
 };

@@ -1,10 +1,11 @@
-// What a timeline shows below a step: a change of the handler, its child, its attempts, its outcome and what it is waiting for.
+// What a timeline shows below a step: a change of the handler, its children, its attempts, its outcome and what it is waiting for.
 import { type StepAttempt, listStepAttempts } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
 import { formatDuration } from '../format.ts';
+import { ChildCounts } from '../messages/child-counts.tsx';
 import { Moment } from '../messages/moment.tsx';
 import { Reason } from '../messages/reason.tsx';
-import { messageHref } from '../route.ts';
+import { messageHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import type { Job, JobStep } from './job-steps.ts';
 import { StepResult } from './step-result.tsx';
@@ -29,6 +30,7 @@ export function StepDetails({ job, step, isOver, onSignal }: Props) {
   return (
     <div class="outcome">
       {step.difference && <Difference difference={step.difference} />}
+      {step.children && <FanOut counts={step.children} />}
       {step.child && <Child {...step.child} />}
       {attempts.map((attempt, index) => (
         <Attempt
@@ -74,6 +76,18 @@ function Attempt(attempt: StepAttempt & { readonly isSignal: boolean }) {
       </p>
       {reason !== '' && <Reason text={reason} isOpen={false} />}
     </div>
+  );
+}
+
+function FanOut({ counts }: { readonly counts: NonNullable<JobStep['children']> }) {
+  const { topic, failed } = counts;
+  const name = <Name text={topic} />;
+  const href = topicHref(topic, failed > 0 ? { state: 'dead' } : {});
+  return (
+    <>
+      <p class="muted">Child jobs in {may('read', topic) ? <a href={href}>{name}</a> : name}</p>
+      <ChildCounts counts={counts} />
+    </>
   );
 }
 

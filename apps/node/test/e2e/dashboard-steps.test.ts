@@ -31,6 +31,11 @@ withBrowser('The steps of a durable job in a browser', () => {
       id,
       record: (...steps: object[]) =>
         send('POST', `${topic}/steps`, { token, steps, ordered: true }),
+      addChildren: (name: string, target: string, count: number) => {
+        const messages = Array.from({ length: count }, (_, body) => ({ body }));
+        const page = { token, name, topic: target, from: 0, messages };
+        return send('POST', `${topic}/steps/children`, page);
+      },
       differ: (...differences: object[]) =>
         send('POST', `${topic}/steps`, { token, steps: [], differences, ordered: true }),
       reject: () => send('POST', `${topic}/reject`, { tokens: [token], reason: 'Not shipped' }),
@@ -84,6 +89,25 @@ withBrowser('The steps of a durable job in a browser', () => {
         /^scan runretrying.*Attempt 1 .*<img.*Attempt 2 .*JamThe next attempt starts in 3 h/,
       ),
       expect.stringMatching(/^print runrunning[^R]*$/),
+    ]);
+    expect(await tab.accessibilityIssues()).toEqual([]);
+  });
+
+  it('counts the children of a wide job without listing them', async () => {
+    await send('PUT', 'cells', {});
+    const { id, record, addChildren } = await start('extracts');
+    const children = { topic: 'cells', total: 2400, settle: true };
+    await record({ name: 'cell', kind: 'calls', children });
+    await addChildren('cell', 'cells', 1000);
+    await (await lease('cells')).reject();
+    await visit('extracts', id);
+    await tab.sees('Child jobs in');
+    const counts = '0 of 2,400 completed, 1 failed';
+    expect(await tab.page.getByRole('region', { name: 'Children' }).textContent()).toContain(
+      counts,
+    );
+    expect(await rows().allTextContents()).toEqual([
+      expect.stringMatching(new RegExp(`^cell callspending.*Child jobs in cells${counts}`)),
     ]);
     expect(await tab.accessibilityIssues()).toEqual([]);
   });

@@ -16,6 +16,7 @@ import {
   formatSpan,
 } from '../../units.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from '../monitor/diagnosis.ts';
+import { describeChildren } from './child-counts.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 import { stepFacts, timelineText } from './timeline.ts';
 
@@ -87,6 +88,7 @@ function columnsOf(state: StateFilter, rows: readonly StoredMessage[]): Column<S
   const waiting = [
     age,
     ...optional('waits for', describeWaits),
+    ...optional('children', describeChildren),
     ...optional('due in', ({ waitsFor = [] }) => {
       const [first] = waitsFor.flatMap(({ until }) => until ?? []).toSorted();
       return first && formatAge(Date.parse(first) - Date.now());
@@ -287,6 +289,7 @@ function jobFacts(message: StoredMessage): Facts {
     ['step', flow?.step],
     ['own flow', message.ownFlow],
     ['waiting for', describeWaits(message)],
+    ['children', describeChildren(message)],
     ['progress', valueCell(message.progress)],
     ['result', valueCell(message.result)],
     ['dropped result', message.droppedResult?.reason],

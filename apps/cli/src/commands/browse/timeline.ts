@@ -12,6 +12,7 @@ import type { Session } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { colorsOf, onOneLine } from '../../terminal/text.ts';
 import { formatBytes, formatSpan } from '../../units.ts';
+import { describeChildren } from './child-counts.ts';
 import { reasonLines, valueLines } from './row-details.ts';
 
 const BAR_WIDTH = 16;
@@ -41,7 +42,7 @@ const describeDifference = ({ difference }: JobStep): string | undefined =>
 
 const describePhase = (step: JobStep): string => PHASES[resolveStepPhase(step)][0];
 
-/** Says what a step is waiting for, or which child it has called. */
+/** Says what a step is waiting for, or which children it has called. */
 function describeWait({
   name,
   queue = name,
@@ -49,9 +50,14 @@ function describeWait({
   state,
   phase,
   child,
+  children,
   until,
 }: JobStep): string | undefined {
   const isPending = state === 'pending';
+  if (children !== undefined) {
+    const failure = child === undefined ? '' : `; job ${child.id} is ${child.state}`;
+    return `children in "${children.topic}": ${describeChildren({ children })}${failure}`;
+  }
   if (child !== undefined)
     return `${isPending ? 'waiting for' : 'called'} job ${child.id} in "${child.topic}" (${child.state})`;
   if (phase === 'retrying' && until !== undefined) return `next attempt at ${until}`;

@@ -5,6 +5,7 @@ import type { Session } from '../../session.ts';
 import { type Column, field, numeric } from '../../terminal/drawing.ts';
 import { colorsOf, onOneLine } from '../../terminal/text.ts';
 import { formatSince, formatSpan } from '../../units.ts';
+import { describeChildren } from '../browse/child-counts.ts';
 import { reasonLines, valueLines } from '../browse/row-details.ts';
 
 type Step = FlowInfo['steps'][number];
@@ -43,6 +44,7 @@ export async function showFlow({ io, output }: Session, flow: FlowInfo): Promise
   const [heading = '', ...rows] = output.tableLines(steps, stepColumns);
   const lines = steps.flatMap((step, index) => [
     rows[index] ?? '',
+    ...(step.children ? [`  ${colors.dim('│')} children: ${describeChildren(step)}`] : []),
     ...reasonLines(step.reason?.split('\n')[0] ?? '', colors),
     ...(step.state === 'completed' ? [] : valueLines(io, 'progress', step.progress)),
   ]);
@@ -78,6 +80,7 @@ export function showStep({ output }: Session, step: FlowStepInfo): Promise<void>
       ['state', step.state],
       ['after', step.after.join(',') || undefined],
       ['run anyway', step.runAnyway && 'yes'],
+      ['children', describeChildren(step)],
       ['reason', step.reason?.split('\n')[0]],
       ['progress', valueCell(step.progress)],
       ['result', valueCell(step.result)],

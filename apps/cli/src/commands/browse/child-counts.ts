@@ -1,0 +1,12 @@
+import type { StoredMessage } from '@rrmq/client';
+import { formatInteger } from '../../units.ts';
+
+/** Describes the progress of a job's or a step's children, such as `1,200 of 2,400 completed, 3 failed`. */
+export function describeChildren({
+  children,
+}: Pick<StoredMessage, 'children'>): string | undefined {
+  if (children === undefined) return undefined;
+  const { total, completed, failed } = children;
+  const failures = failed === 0 ? '' : `, ${formatInteger(failed)} failed`;
+  return `${formatInteger(completed)} of ${formatInteger(total)} completed${failures}`;
+}
