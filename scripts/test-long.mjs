@@ -65,6 +65,9 @@ const TESTS = {
   }),
   schedules: chaos('workflows', 'Leader kills with schedules and key limits', { rounds: 30 }),
   flows: chaos('flow-storm', '200 flows with leader and worker kills', { rounds: 30, seed: 1 }),
+  'fan-outs': chaos('fan-out-storm', '120 wide fan-outs with leader and worker kills', {
+    rounds: 30,
+  }),
   steps: chaos('step-storm', '500 durable jobs with leader and worker kills', { rounds: 30 }),
   healing: chaos('healing', 'Damaged files on one node of three', { rounds: 200, seed: 1 }),
   mutants: {
