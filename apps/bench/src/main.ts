@@ -8,6 +8,9 @@ if (role === 'worker') {
 } else if (role === 'fleet-worker') {
   const { runFleetWorker } = await import('./fleet/fleet-worker.ts');
   await runFleetWorker(process.argv[3] ?? '');
+} else if (role === 'fan-out-program') {
+  const { runFanOutProgram } = await import('./fan-out/application.ts');
+  await runFanOutProgram(process.argv[3] ?? '');
 } else if (role === 'proxied-node') {
   const { runProxiedNode } = await import('./cluster/links.ts');
   await runProxiedNode();

@@ -5,6 +5,7 @@ import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
+import { FAN_OUT_FLAGS, runFanOut } from './fan-out/fan-out.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
 import { HEAP_FLAGS, runHeap } from './heap.ts';
@@ -39,6 +40,7 @@ export function createProgram(): Command {
   add('compare', 'Compare RRMQ with BullMQ and NATS', COMPARE_FLAGS, runCompare);
   add('fleet', 'Compare how RRMQ and BullMQ spread jobs across workers', FLEET_FLAGS, runFleet);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);
+  add('fan-out', 'Compare a wide fan-out with BullMQ and Celery', FAN_OUT_FLAGS, runFanOut);
   add('batches', 'Compare batch handlers with single jobs and BullMQ', BATCHES_FLAGS, runBatches);
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);

@@ -31,6 +31,7 @@ const SECTIONS = {
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 6 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',
   steps: 'steps --rounds 6 --warm-up-seconds 20',
+  'fan-out': 'fan-out',
   output: 'output',
   python: 'python --rounds 8',
   bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',

@@ -166,6 +166,15 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(code).toBe(0);
   });
 
+  it('fan-out checks the results of a parent, and reports time and memory', async () => {
+    const sizes = ['--children=3000', '--warm-up-children=10', '--rounds=1', '--quiet-seconds=0'];
+    const args = ['fan-out', '--systems=javascript', ...sizes, `--directory=${data}`];
+    const { code, output } = await run(args);
+    expect(output).toMatch(/^3,000 children +ms .*\n.*\nRRMQ, JavaScript( +[\d,.]+ +1){3}$/m);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
   it('import times the SDK and BullMQ', async () => {
     const { code, output } = await run(['import', '--rounds=1', `--directory=${data}`]);
     expect(output).toMatch(/^RRMQ +[\d,.]+ +1 .*\nBullMQ +\d/m);

@@ -17,7 +17,7 @@ import { untilAborted } from '../waiting.ts';
 // BullMQ cannot be bundled, because it loads optional drivers and a native MessagePack module at runtime.
 const load = createRequire(import.meta.url);
 const bullmq = load('bullmq') as typeof BullMq;
-export const { Queue, Worker } = bullmq;
+export const { FlowProducer, Queue, QueueEvents, Worker } = bullmq;
 const { Redis } = load('ioredis') as typeof IoRedis;
 
 /** Default number of jobs that a worker runs at once. BullMQ's guide suggests 100 to 300 for jobs that barely use the CPU. */
@@ -45,7 +45,7 @@ export async function openBullmq(target: ClientTarget): Promise<QueueClient> {
     publish: add,
     publishAndWait: async (): Promise<unknown> => {
       // The default position, `$`, could miss a job that finishes before the first read of the event stream.
-      events ??= new bullmq.QueueEvents(topic, { connection, lastEventId: `${Date.now() - 1}-0` });
+      events ??= new QueueEvents(topic, { connection, lastEventId: `${Date.now() - 1}-0` });
       return (await add()).waitUntilFinished(events);
     },
     consume: async (handled, signal) => {
