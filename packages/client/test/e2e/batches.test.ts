@@ -218,7 +218,7 @@ describe('each job of a batch', () => {
       1,
       'job.nack()',
     ],
-    ['returns results in chunks', () => Promise.all([partlyFailed()]), 'delayed', 1, 'broken'],
+    ['returns results in chunks', async () => [await partlyFailed()], 'delayed', 1, 'broken'],
     [
       'returns a caught error',
       () => Promise.allSettled([Promise.resolve(broken)]),
@@ -749,15 +749,24 @@ describe('a job that waits for its batch', () => {
   });
 
   it('does not start if its topic was paused while the process was blocked', async () => {
-    const pause = `await fetch('${queue.url}/v1/topics/jobs/pause', { method: 'POST' })`;
-    const { batches } = record(await createTopic(numbers(6)), { maxSize: 2, prefetch: 4 }, () => {
-      if (batches.length !== 2) return undefined;
-      execFileSync(process.execPath, ['--input-type=module', '-e', pause]);
-      return Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+    const sdk = new URL('../../dist/index.js', import.meta.url).href;
+    const operator = `
+      const client = (await import('${sdk}')).connect('${queue.url}');
+      await client.topic('jobs').publish(1);
+      while ((await client.topics.get('jobs')).stats.leased < 2);
+      await client.topics.pause('jobs');
+      await new Promise((resolve) => setTimeout(resolve, 1000));`;
+    const { batches } = record(await createTopic([0]), { concurrency: 2 }, async ([job]) => {
+      // The request for the free slot must be in flight, so that its response goes unread.
+      await delay(500);
+      if (job?.body === 0)
+        execFileSync(process.execPath, ['--input-type=module', '-e', operator], {
+          timeout: 30_000,
+        });
     });
-    await until('the second batch has run', () => batches[1]);
+    await until('the first job is acked', async () => (await readStats()).acked > 0);
     await leased(0);
-    expect(batches).toHaveLength(2);
+    expect([batches, await readStats()]).toMatchObject([[[0]], { ready: 1, delivered: 2 }]);
   });
 
   it('runs after resume', async () => {
