@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { defineConfig, type Options } from 'tsup';
-import { computedFiles } from './scripts/packing/esbuild-plugins.ts';
+import { computedFiles, sourceFiles } from './scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from './scripts/packing/license-notices.ts';
 
 type PluginBuild = Parameters<NonNullable<Options['esbuildPlugins']>[number]['setup']>[0];
@@ -57,6 +57,7 @@ const program: Options = {
   entry: ['src/main.ts'],
   noExternal: [/^(?!(?:esbuild|lmdb)$)/],
   splitting: true,
+  esbuildPlugins: [sourceFiles, licenseNotices],
   esbuildOptions(options) {
     options.conditions = ['@rrmq/source'];
     options.legalComments = 'linked';

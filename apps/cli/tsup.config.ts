@@ -1,5 +1,5 @@
 import { type Options, defineConfig } from 'tsup';
-import { computedFiles, lateFiles, leanGot } from '../../scripts/packing/esbuild-plugins.ts';
+import { computedFiles, lateFiles, leanGot, sourceFiles } from '../../scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 import shared from '../../tsup.config.ts';
 
@@ -9,6 +9,7 @@ export default defineConfig({
   removeNodeProtocol: false, // `lateFiles` matches on the `node:` prefix.
   esbuildPlugins: [
     computedFiles,
+    sourceFiles,
     leanGot,
     lateFiles({ plugins: [leanGot, licenseNotices] }),
     licenseNotices,

@@ -13,6 +13,7 @@ import {
   computedFiles,
   lateFiles,
   leanGot,
+  sourceFiles,
 } from '../../scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 
@@ -91,6 +92,7 @@ const node = {
   noExternal: [/^(?!node:)/],
   esbuildPlugins: [
     computedFiles,
+    sourceFiles,
     lateFiles({ plugins: [leanGot, realTimers, licenseNotices], shared: [TIMERS] }),
     licenseNotices,
   ],

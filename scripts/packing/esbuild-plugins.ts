@@ -1,4 +1,4 @@
-/** The esbuild plugins that make the SDK and the CLI start quickly. See docs/decisions/0033-sdk.md. */
+/** The esbuild plugins that build the SDK and the CLI. See docs/decisions/0033-sdk.md. */
 import { relative, resolve } from 'node:path';
 import { compileFunction } from 'node:vm';
 import type { Options } from 'tsup';
@@ -103,6 +103,21 @@ export const lateFiles = ({ plugins, shared = [] }: LateOptions): Plugin => ({
     });
   },
 });
+
+/**
+ * Replaces each `x.source.ts` with a function that returns `x.ts` and its imports as the text of one CommonJS module.
+ * A worker thread can run that text wherever an application's bundler has moved the SDK.
+ */
+export const sourceFiles: Plugin = {
+  name: 'source files',
+  setup(build) {
+    build.onLoad({ filter: /\.source\.ts$/ }, async ({ path }) => {
+      const program = path.replace(/\.source\.ts$/, '.ts');
+      const source = await bundleAlone(build, program, [lateFiles({ plugins: [] })]);
+      return { contents: `export const readSource = () => ${JSON.stringify(source)};` };
+    });
+  },
+};
 
 /** Leaves out the parts of got that only its `http2`, `cache`, `dnsCache` and `decompress` options need. */
 export const leanGot: Plugin = {

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { testCertificate as cert, testKey as key } from '@rrmq/test-support/test-certificate';
 import { type NetworkOptions, parseNetwork } from '../src/platform/network.ts';
-import { createProxyRouter } from '../src/platform/proxy-router.ts';
+import { ProxyRouter } from '../src/platform/proxy-router.ts';
 import { errorOf, useFixture } from './support/fixture.ts';
 
 const fixture = useFixture();
@@ -14,7 +14,7 @@ function select(
   options: NetworkOptions = {},
 ): string | undefined {
   jest.replaceProperty(process, 'env', env);
-  return createProxyRouter(parseNetwork(options), false, undefined).select(new URL(url))?.origin;
+  return new ProxyRouter(parseNetwork(options), { keepAlive: false }).select(new URL(url))?.origin;
 }
 
 afterEach(() => void jest.restoreAllMocks());

@@ -68,6 +68,9 @@ replaceExports('node:worker_threads', threads, {
   },
 });
 
+// The SDK's sources bundle that code with esbuild, which would start a thread of its own.
+process.env['ESBUILD_WORKER_THREADS'] = '0';
+
 /** The private key under which a socket keeps the timer that each read and write refreshes. */
 const IDLE_TIMER = Object.getOwnPropertySymbols(new Socket()).find(
   ({ description }) => description === 'timeout',

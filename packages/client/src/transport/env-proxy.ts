@@ -1,7 +1,7 @@
 import http from 'node:http';
 import https from 'node:https';
 import { parseNetwork } from '../platform/network.ts';
-import { createProxyRouter } from '../platform/proxy-router.ts';
+import { ProxyRouter } from '../platform/proxy-router.ts';
 import { checkServerIdentity } from '../platform/server-identity.ts';
 
 /**
@@ -12,7 +12,7 @@ import { checkServerIdentity } from '../platform/server-identity.ts';
 export function createEnvProxyRequest(): ((url: URL, options: object) => unknown) | undefined {
   const network = parseNetwork({});
   if (network.proxies === undefined) return undefined;
-  const router = createProxyRouter(network, true, checkServerIdentity);
+  const router = new ProxyRouter(network, { keepAlive: true });
   // The global agents of recent Node.js versions would apply their own, narrower reading of `NO_PROXY`.
   const pooling = { keepAlive: true, timeout: 5000 };
   const plain = new http.Agent(pooling);

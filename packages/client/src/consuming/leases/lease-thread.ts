@@ -1,31 +1,21 @@
-import type { Agent, ClientRequest, RequestOptions } from 'node:http';
 import { Worker } from 'node:worker_threads';
 import { TOKEN_LENGTH } from '@rrmq/contract';
 import { reasonOf } from '../../common/error.ts';
 import type { RunPosition } from '../../messages/detached-bodies.ts';
-import type { Network } from '../../platform/network.ts';
-import { createProxyRouter } from '../../platform/proxy-router.ts';
+import {
+  areSameCertificates,
+  getDefaultCertificates,
+} from '../../platform/default-certificates.ts';
 import { emitWarning } from '../../platform/runtime.ts';
-import { checkServerIdentity } from '../../platform/server-identity.ts';
-
-/**
- * Special values in `SharedLeaseMemory.parts`. `free` marks an unused slot, and `alone` marks a delivery that has its
- * own lease token. Any other value is the delivery's index in a batch that shares a token.
- */
-const LeaseSlot = { free: -2, alone: -1 } as const;
-
-/** The shared memory of a `SharedLeaseTable`, which the worker thread reads. */
-interface SharedLeaseMemory {
-  /** Heartbeat counter, which keeps changing unless the main thread is blocked. */
-  readonly beats: Int32Array;
-  /** Counts the handlers of announced jobs, which can start one after another without a heartbeat. */
-  readonly starts: Int32Array;
-  readonly parts: Int32Array;
-  /** Has 1 for each slot whose lease must stay marked as prefetched. */
-  readonly spared: Uint8Array;
-  /** Lease tokens, `TOKEN_LENGTH` bytes per slot. */
-  readonly tokens: Uint8Array;
-}
+import { readSource } from './lease-thread-program.source.ts';
+import {
+  LeaseSlot,
+  type SharedLeaseMemory,
+  type ThreadData,
+  type ThreadFailure,
+  type ThreadMessage,
+  type WatchedLeases,
+} from './lease-thread-protocol.ts';
 
 /**
  * A table in shared memory that lists the deliveries being handled. The worker thread can read the table while a
@@ -106,43 +96,21 @@ export class SharedLeaseTable {
   }
 }
 
-/** One consumer's lease table and the settings for extending that consumer's leases. */
-interface WatchedLeases extends SharedLeaseMemory {
-  /** Percent-encoded path of the topic's extend endpoint. */
-  readonly path: string;
-  readonly leaseMs: number;
-  /** How long the main thread may be blocked before the extensions stop. */
-  readonly blockedMsMax: number;
-  /** A similar limit, which counts again from the start of each handler. */
-  readonly jobTimeoutMs?: number | undefined;
-}
-
-interface LeaseThreadOptions {
+interface LeaseThreadOptions extends Omit<ThreadData, 'tokenLength'> {
   /** Returns the known node URLs, leader first. Any node can forward an extend request to the leader. */
   readonly nodes: () => readonly string[];
-  readonly headers: Readonly<Record<string, string>>;
-  /** Basic `Authorization` header for each URL that has credentials. */
-  readonly logins: ReadonlyMap<string, string>;
-  readonly network: Network;
 }
 
 /** What a consumer needs from the thread. A simulator has no thread, because its handlers never block. */
 export type LeaseThreadPort = Pick<LeaseThread, keyof LeaseThread>;
 
-/** The `workerData` passed to the worker thread. */
-interface ThreadData extends Pick<LeaseThreadOptions, 'headers' | 'logins' | 'network'> {
-  readonly tokenLength: number;
-  readonly part: typeof LeaseSlot;
+/** The codes of the warnings that the process has emitted. Every client would fail alike. */
+const warned = new Set<string>();
+
+function warnOnce(text: string, code: string, detail: string): void {
+  if (!warned.has(code)) emitWarning(text, code, detail);
+  warned.add(code);
 }
-
-/** A message from the main thread to the worker thread. */
-type ThreadMessage =
-  | { readonly kind: 'nodes'; readonly nodes: readonly string[] }
-  | { readonly kind: 'watch'; readonly id: number; readonly leases: WatchedLeases }
-  | { readonly kind: 'forget'; readonly id: number };
-
-/** Whether the process has warned that the thread is unavailable. Every client would fail alike. */
-let hasWarned = false;
 
 /**
  * A worker thread that extends leases while a CPU-bound handler blocks the event loop. The thread starts when the first
@@ -156,6 +124,7 @@ export class LeaseThread {
   #worker: Worker | undefined;
   #isStopped = false;
   #nodes = '';
+  #certificates: readonly string[] = [];
   #lastId = 0;
   #watched = 0;
 
@@ -190,13 +159,28 @@ export class LeaseThread {
     };
   }
 
-  /** If the node URLs have changed, sends the new URLs to the thread. Call this periodically. */
+  /** Sends the node URLs and the trusted CAs to the thread if they have changed. Call this periodically. */
   updateNodes(): void {
+    if (this.#worker === undefined) return;
     const nodes = this.#options.nodes();
+    if (this.#usesTls(nodes)) this.#updateCertificates();
     const text = nodes.join();
-    if (text === this.#nodes || this.#worker === undefined) return;
+    if (text === this.#nodes) return;
     this.#nodes = text;
     this.#post({ kind: 'nodes', nodes });
+  }
+
+  /** Returns whether a request needs certificates, which take several milliseconds to load. */
+  #usesTls(nodes: readonly string[]): boolean {
+    const proxy = this.#options.network.proxies?.http?.origin ?? '';
+    return proxy.startsWith('https:') || nodes.some((url) => url.startsWith('https:'));
+  }
+
+  #updateCertificates(): void {
+    const certificates = getDefaultCertificates();
+    if (certificates === undefined || areSameCertificates(certificates, this.#certificates)) return;
+    this.#certificates = certificates;
+    this.#post({ kind: 'trust', certificates });
   }
 
   /** Terminates the thread once no consumer is using it. */
@@ -215,21 +199,23 @@ export class LeaseThread {
     if (this.#worker !== undefined || this.#isStopped) return;
     const { headers, logins, network } = this.#options;
     try {
-      // Passing the code as a string works even if the application is bundled.
-      const code = `(${keepLeases.toString()})(${createProxyRouter.toString()}, ${checkServerIdentity.toString()});`;
-      const workerData: ThreadData = {
-        headers,
-        logins,
-        network,
-        tokenLength: TOKEN_LENGTH,
-        part: LeaseSlot,
-      };
-      this.#worker = new Worker(code, { eval: true, execArgv: [], workerData });
+      // A separate file might be missing from a bundled application, and no compiler changes a string.
+      // The thread has no `require` of its own if the runtime evaluates the string as an ES module.
+      const code = `((require) => {${readSource()}\n})(process.getBuiltinModule);`;
+      const workerData: ThreadData = { headers, logins, network, tokenLength: TOKEN_LENGTH };
+      // The application's preloaded modules must not run in the thread. Deno needs a permission to read the variables.
+      const env = 'Deno' in globalThis ? {} : { ...process.env, NODE_OPTIONS: '' };
+      this.#worker = new Worker(code, { eval: true, execArgv: [], env, workerData });
     } catch (error) {
       this.#fail(error);
       return;
     }
     const worker = this.#worker;
+    worker.on('message', ({ reason }: ThreadFailure) => {
+      const text =
+        'The SDK could not extend its leases while the event loop was blocked, so the running jobs may run again. Correct the error below, or increase leaseMs.';
+      warnOnce(text, 'RRMQ_LEASE_THREAD_FAILED', reason);
+    });
     this.#started = new Promise((resolve) => {
       worker.on('online', () => {
         // The thread must not keep the process alive.
@@ -244,146 +230,15 @@ export class LeaseThread {
   #fail(error: unknown): void {
     this.#isStopped = true;
     this.#worker = undefined;
-    if (hasWarned) return;
-    hasWarned = true;
-    const text =
-      'The SDK cannot run the worker thread that extends leases. If a handler blocks the event loop for longer than its lease, its job runs again. Allow worker threads, for example with --allow-worker, or increase leaseMs.';
-    emitWarning(text, 'RRMQ_NO_LEASE_THREAD', reasonOf(error));
+    const isDenied = (error as NodeJS.ErrnoException | undefined)?.code === 'ERR_ACCESS_DENIED';
+    const advice = isDenied
+      ? 'Start Node.js with --allow-worker, or increase leaseMs.'
+      : 'Correct the error below, or increase leaseMs.';
+    const text = `The SDK cannot run the worker thread that extends leases. If a handler blocks the event loop for longer than its lease, its job runs again. ${advice}`;
+    warnOnce(text, 'RRMQ_NO_LEASE_THREAD', reasonOf(error));
   }
 
   #post(message: ThreadMessage): void {
     this.#worker?.postMessage(message);
   }
-}
-
-/**
- * The entry point of the worker thread. This function is serialized with `toString()`, so it can use only Node.js
- * built-in modules and nothing from this file. Its helpers are object methods rather than named functions. A bundler
- * would wrap named functions in calls to the bundler's runtime code, which does not exist in the thread.
- *
- * For the same reason, the thread cannot use `Transport`. It cannot use `fetch` either, which accepts no CA certificates
- * and cannot address the topics `.` and `..`.
- */
-function keepLeases(
-  createRouter: typeof createProxyRouter,
-  checkIdentity: typeof checkServerIdentity,
-): void {
-  const threads = process.getBuiltinModule('node:worker_threads');
-  const { headers, logins, network, tokenLength, part: kind } = threads.workerData as ThreadData;
-  // Requests are rare, so each gets a new connection instead of one that a gateway may have forgotten.
-  const router = network.proxies && createRouter(network, false, checkIdentity);
-  const tls = { ...network.tls, checkServerIdentity: checkIdentity };
-  const agents = new Map<object, Agent>();
-  const watched = new Map<number, NodeJS.Timeout>();
-  const [timeoutMs, tokensMax, shortMs, staggerMs] = [2500, 1000, 5000, 500];
-  const extender = {
-    nodes: [] as readonly string[],
-    hasShort: false,
-
-    requestDirectly(url: string, options: RequestOptions): ClientRequest {
-      // Load the HTTP modules lazily, because they are rarely needed.
-      const client = url.startsWith('https:')
-        ? process.getBuiltinModule('node:https')
-        : process.getBuiltinModule('node:http');
-      // The global agent may use a proxy, even if the client has `proxy: false`.
-      const agent = agents.get(client) ?? new client.Agent({ keepAlive: false, ...tls });
-      agents.set(client, agent);
-      return client.request(url, { ...options, agent });
-    },
-
-    /** Sends a POST, or a GET if there is no body. Returns whether the status was 200. */
-    ask(url: string, path: string, body?: string, prefer?: object): Promise<boolean> {
-      return new Promise((resolve) => {
-        const method = body === undefined ? 'GET' : 'POST';
-        const prefix = new URL(url).pathname.replace(/\/$/, '');
-        const login = logins.has(url) ? { authorization: logins.get(url) } : {};
-        const signal = AbortSignal.timeout(timeoutMs);
-        const options = {
-          method,
-          path: prefix + path,
-          headers: { ...headers, ...login, ...prefer },
-          signal,
-        };
-        const request =
-          router?.request(new URL(url), options) ?? extender.requestDirectly(url, options);
-        request.on('error', () => resolve(false));
-        request.on('response', (response) => {
-          response.on('error', () => resolve(false));
-          response.on('end', () => resolve(response.statusCode === 200)).resume();
-        });
-        request.end(body);
-      });
-    },
-
-    /**
-     * Asks one node after another until one succeeds. Extensions are safe to repeat, so the next node is asked after
-     * `patienceMs`, while the earlier requests continue.
-     */
-    async askAny(path: string, body: string, patienceMs: number, prefer: object): Promise<void> {
-      const timers = process.getBuiltinModule('node:timers/promises');
-      const successes: Promise<boolean>[] = [];
-      let succeeded = Promise.resolve(false);
-      for (const url of extender.nodes) {
-        const asked = extender.ask(url, path, body, prefer);
-        successes.push(asked.then((isOk) => isOk || Promise.reject(new Error(`${url} failed.`))));
-        succeeded = Promise.any(successes).catch(() => false);
-        if (await Promise.race([asked, succeeded, timers.setTimeout(patienceMs, false)])) return;
-      }
-      await succeeded;
-    },
-
-    tokensOf({ parts, spared, tokens }: SharedLeaseMemory, isSpared: boolean): string[] {
-      const found: string[] = [];
-      for (const [index, part] of parts.entries()) {
-        if (part === kind.free || (spared[index] === 1) !== isSpared) continue;
-        const bytes = tokens.slice(index * tokenLength, (index + 1) * tokenLength);
-        const text = Buffer.from(bytes).toString('latin1');
-        found.push(part === kind.alone ? text : `${text}.${part}`);
-      }
-      return found;
-    },
-
-    async extend(leases: WatchedLeases, isSpared: boolean): Promise<void> {
-      const { path, leaseMs } = leases;
-      const tokens = extender.tokensOf(leases, isSpared);
-      const prefer = isSpared ? { prefer: 'fetch=ahead' } : {};
-      for (let first = 0; first < tokens.length; first += tokensMax) {
-        const body = JSON.stringify({ tokens: tokens.slice(first, first + tokensMax), leaseMs });
-        await extender.askAny(path, body, Math.min(staggerMs, leaseMs / 10), prefer);
-      }
-    },
-
-    watch(leases: WatchedLeases): NodeJS.Timeout {
-      const { beats, starts, leaseMs, blockedMsMax, jobTimeoutMs = Infinity } = leases;
-      extender.hasShort ||= leaseMs < shortMs;
-      let [beat, blockedSinceMs, extendedMs] = [0, performance.now(), -Infinity];
-      let [start, startedMs] = [0, -Infinity];
-      return setInterval(() => {
-        const now = performance.now();
-        const last = Atomics.load(beats, 0);
-        if (last !== beat) [beat, blockedSinceMs] = [last, now];
-        const lastStart = Atomics.load(starts, 0);
-        if (lastStart !== start) [start, startedMs] = [lastStart, now];
-        const blockedMs = now - blockedSinceMs;
-        // The timer of a job timeout cannot fire in a blocked process, so the lease must expire instead.
-        if (Math.min(blockedMs, now - startedMs) > jobTimeoutMs) return;
-        if (blockedMs < leaseMs * 0.3 || blockedMs > blockedMsMax) return;
-        if (now - extendedMs < leaseMs * 0.3) return;
-        extendedMs = now;
-        // An earlier request may still be waiting for a stalled disk, which must not delay this one.
-        for (const isSpared of [false, true]) void extender.extend(leases, isSpared);
-      }, leaseMs / 10);
-    },
-  };
-
-  threads.parentPort?.on('message', (message: ThreadMessage) => {
-    if (message.kind === 'nodes') {
-      const [first] = message.nodes;
-      // Short leases leave no time for a slow first request, so warm up the HTTP stack now.
-      const isFirst = extender.nodes.length === 0 && first !== undefined;
-      if (isFirst && extender.hasShort) void extender.ask(first, '/status');
-      extender.nodes = message.nodes;
-    } else if (message.kind === 'watch') watched.set(message.id, extender.watch(message.leases));
-    else clearInterval(watched.get(message.id));
-  });
 }
