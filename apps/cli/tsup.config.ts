@@ -1,5 +1,5 @@
 import { type Options, defineConfig } from 'tsup';
-import { computedFiles, lateFiles, leanGot, sourceFiles } from '../../scripts/packing/esbuild-plugins.ts';
+import { computedFiles, lateFiles, sourceFiles } from '../../scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 import shared from '../../tsup.config.ts';
 
@@ -10,8 +10,7 @@ export default defineConfig({
   esbuildPlugins: [
     computedFiles,
     sourceFiles,
-    leanGot,
-    lateFiles({ plugins: [leanGot, licenseNotices] }),
+    lateFiles({ plugins: [licenseNotices] }),
     licenseNotices,
   ],
 });

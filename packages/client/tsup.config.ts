@@ -12,7 +12,6 @@ import {
   type Plugin,
   computedFiles,
   lateFiles,
-  leanGot,
   sourceFiles,
 } from '../../scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
@@ -93,7 +92,7 @@ const node = {
   esbuildPlugins: [
     computedFiles,
     sourceFiles,
-    lateFiles({ plugins: [leanGot, realTimers, licenseNotices], shared: [TIMERS] }),
+    lateFiles({ plugins: [realTimers, licenseNotices], shared: [TIMERS] }),
     licenseNotices,
   ],
 } satisfies Options;

@@ -118,15 +118,3 @@ export const sourceFiles: Plugin = {
     });
   },
 };
-
-/** Leaves out the parts of got that only its `http2`, `cache`, `dnsCache` and `decompress` options need. */
-export const leanGot: Plugin = {
-  name: 'lean got',
-  setup(build) {
-    const filter = /^(?:http2-wrapper|cacheable-request|cacheable-lookup|decompress-response)$/;
-    build.onResolve({ filter }, ({ path }) => ({ path, namespace: 'unused' }));
-    build.onLoad({ filter: /./, namespace: 'unused' }, () => ({
-      contents: 'export default {}; export class CacheError extends Error {}',
-    }));
-  },
-};

@@ -18,7 +18,7 @@ const REPORTER = `
   });`;
 
 const CLIENT = ['crypto', 'http'];
-const CLIENT_WITH_GOT = [...CLIENT, 'https', 'tls'];
+const CLIENT_WITH_GOT = [...CLIENT, 'http2', 'https', 'tls', 'zlib'];
 
 let cluster: TestCluster;
 
