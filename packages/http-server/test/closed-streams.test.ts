@@ -39,7 +39,7 @@ describe.each(['HTTP', 'HTTPS'])('a stream that is closed through a follower ove
     await until(() => text.includes('event: message') && text.endsWith('\n\n'));
     using reports = jest.spyOn(RelayedResponses.prototype, 'handleReport');
     stream.destroy();
-    await until(() => reports.mock.calls.some(([lines]) => lines.includes('lost')));
+    await until(() => reports.mock.calls.some(([lines]) => lines.includes('cut')));
     // This write commits after any release that the report has caused.
     await call('PUT', '/v1/topics/other', {});
     expect(leader.group.machine.stats('t')).toMatchObject({ leased: 1, ready: 0 });

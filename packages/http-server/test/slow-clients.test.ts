@@ -3,30 +3,35 @@ import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { request as requestTls } from 'node:https';
 import { type Socket, connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { headers } from '@rrmq/contract';
 import { receivedSchema } from '@rrmq/contract/internal';
 import { nodeId } from '@rrmq/raft';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
+import { RelayedResponses, relayLine } from '../src/wire/slow-clients/relayed-responses.ts';
 import { type NodeUnderTest, startNode, until } from './support/node-under-test.ts';
 import { TopicCalls, json } from './support/v1-topic-calls.ts';
 
 const LEASE_MS = 1000;
 
-/** More data than the socket buffers can hold while the client is not reading. */
+/** More data than a client's socket buffer holds. Two such bodies also exceed the server's buffer. */
 const LONG = 'x'.repeat(3_000_000);
 
 const statsOf = ({ node }: TopicCalls) => node.group.machine.stats('orders');
 
 /** A receive whose client has read only the response headers. */
-async function beginReceive(port: number, ca?: string): Promise<IncomingMessage> {
+async function beginReceive(
+  port: number,
+  ca?: string,
+  Connection = 'close',
+): Promise<IncomingMessage> {
   const outgoing = (ca === undefined ? request : requestTls)({
     host: '127.0.0.1',
     port,
     ca,
     method: 'POST',
     path: '/v1/topics/orders/receive',
-    headers: { 'Content-Type': 'application/json', Prefer: 'return=minimal' },
+    headers: { 'Content-Type': 'application/json', Prefer: 'return=minimal', Connection },
     agent: false,
   });
   outgoing.end(JSON.stringify({ leaseMs: LEASE_MS, max: 2 }));
@@ -83,9 +88,43 @@ describe.each(['the leader', 'a follower'])('a response from %s in transit', (as
     await until(() => statsOf(calls)?.leased === 1);
     calls.node.group.nowMs += LEASE_MS - 100;
     await until(() => wasRenewed(calls));
+    // Once the buffers are full, the node cannot send the last message.
+    await calls.publish({ body: LONG });
+    await until(() => statsOf(calls)?.leased === 2);
     answer.socket.destroy();
-    await until(() => statsOf(calls)?.ready === 1);
-    expect(statsOf(calls)).toMatchObject({ leased: 0, failed: 0 });
+    await until(() => statsOf(calls)?.ready !== 0);
+    expect(statsOf(calls)).toMatchObject({ failed: 0 });
+  });
+
+  // HAProxy resets its connection to the node when its own client leaves.
+  describe.each([
+    ['POST /v1/topics/orders/receive', ']}'],
+    ['GET /v1/topics/orders/stream', '\n\n\r\n'],
+  ])('for %s', (target, end) => {
+    it.each([20_000, 600_000, LONG.length])(
+      'keeps a message of %i bytes leased if a reset follows it',
+      async (bytes) => {
+        await using calls = await TopicCalls.start();
+        await using follower = await startFollower(calls);
+        await calls.publish({ body: 'x'.repeat(bytes) });
+        const { server, port } = isFollower ? follower : calls.node;
+        const accepted = once(server.external.server, 'connection');
+        const client = connect(port, '127.0.0.1').setEncoding('latin1');
+        const [socket] = (await accepted) as [Socket];
+        let text = '';
+        client.on('data', (part: string) => (text += part));
+        client.write(`${target} HTTP/1.1\r\nHost: localhost\r\n\r\n`);
+        await until(() => text.length > bytes && text.endsWith(end));
+        using reports = jest.spyOn(RelayedResponses.prototype, 'handleReport');
+        client.resetAndDestroy();
+        await until(() => socket.closed);
+        const isCutOff = ([lines]: [string]): boolean => lines.includes('cut');
+        if (isFollower) await until(() => reports.mock.calls.some(isCutOff));
+        // This write commits after any release that the reset has caused.
+        await calls.node.group.run({ kind: 'create-topic', topic: 'other' });
+        expect(statsOf(calls)).toMatchObject({ leased: 1, ready: 0 });
+      },
+    );
   });
 
   it.each(['leaves', 'is cut off'])(
@@ -133,14 +172,25 @@ describe('the leases of a response in transit', () => {
       const { group } = node;
       await group.run({ kind: 'create-topic', topic: 'orders' });
       await group.publish('orders', [{ contentType: 'application/json', body: `"${LONG}"` }]);
-      const answer = await beginReceive(node.port, cert);
+      const answer = await beginReceive(node.port, cert, 'keep-alive');
       answer.on('error', () => undefined);
       await until(() => group.machine.stats('orders')?.ready === 1);
       expect(group.machine.stats('orders')).toMatchObject({ leased: 0, failed: 0 });
       answer.resume();
       await until(() => answer.socket.destroyed);
+      expect(answer.complete).toBe(false);
     },
   );
+
+  it('are kept when a relaying node falls silent', () => {
+    const id = 'a'.repeat(32);
+    const listener = { slowMs: 0, inTransit: jest.fn(), cutOff: jest.fn() };
+    const relayed = new RelayedResponses();
+    relayed.sent(id, 20_000, listener);
+    relayed.handleReport(relayLine(id, 19_999, false));
+    jest.advanceTimersByTime(60_000);
+    expect([listener.inTransit.mock.calls, listener.cutOff.mock.calls]).toEqual([[[1]], []]);
+  });
 
   it('are kept when the response can be fetched again', async () => {
     await using calls = await TopicCalls.start();

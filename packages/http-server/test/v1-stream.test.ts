@@ -66,7 +66,7 @@ describe('GET /v1/topics/{topic}/stream', () => {
     expect(client.bodies).toEqual([{ a: 'x\n', b: 2 }, large, 'last']);
   });
 
-  it('leases few messages to a client that does not read, and releases them when it disconnects', async () => {
+  it('leases few messages to a client that does not read, and releases the unsent ones when it disconnects', async () => {
     await using calls = await TopicCalls.start();
     using client = await open(calls);
     client.response.pause();
@@ -74,11 +74,13 @@ describe('GET /v1/topics/{topic}/stream', () => {
     for (let n = 0; n < 50; n += 1) await calls.publish({ body });
     await untilStill(() => statsOf(calls)?.leased);
     // Allow for the operating system's buffers.
-    expect(statsOf(calls)?.leased).toBeLessThan(30);
+    const leased = statsOf(calls)?.leased ?? 0;
+    expect(leased).toBeLessThan(30);
     client[Symbol.dispose]();
     await until(() => calls.node.server.openStreams === 0);
-    await until(() => statsOf(calls)?.ready === 50);
-    expect(statsOf(calls)).toMatchObject({ leased: 0, failed: 0 });
+    // The client may have read the messages that the operating system had accepted.
+    await until(() => statsOf(calls)?.leased === leased - 1);
+    expect(statsOf(calls)).toMatchObject({ ready: 51 - leased, failed: 0 });
   });
 
   it('ends when tokens become required and it has none', async () => {

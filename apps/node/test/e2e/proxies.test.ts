@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { type IncomingMessage, request } from 'node:http';
+import { Agent, type IncomingMessage, request } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Retry, type RrmqClient, connect } from '@rrmq/client';
@@ -120,6 +120,47 @@ function send(url: string, body: object, init: RequestInit = {}): Promise<Respon
       await direct.topic(topic).publish('tea');
       const { messages } = (await (await send(url, { waitMs: 0 })).json()) as { messages: unknown };
       expect(messages).toMatchObject([{ body: 'tea', deliveries: 1 }]);
+    }));
+
+  it('large messages stay leased after their client has closed its connection', () =>
+    atEach(async (proxy) => {
+      const topic = `closing-${proxy.name}`;
+      const url = await topicAt(proxy, topic);
+      const body = 'x'.repeat(20_000);
+      const sqs = {
+        'content-type': 'application/x-amz-json-1.0',
+        'x-amz-target': 'AmazonSQS.ReceiveMessage',
+      };
+      // The proxy picks a random node, so some responses come from the leader and others from a follower.
+      for (let round = 0; round < 4; round += 1)
+        for (const [target, method, headers, input] of [
+          [`${url}/receive`, 'POST', { 'content-type': 'application/json' }, {}],
+          [`${url}/stream?credit=1`, 'GET', {}, undefined],
+          [`${proxy.origin}/`, 'POST', sqs, { QueueUrl: `${proxy.origin}/000000000000/${topic}` }],
+        ] as const) {
+          await direct.topic(topic).publish(body);
+          const agent = new Agent({ keepAlive: true });
+          const outgoing = request(target, {
+            method,
+            agent,
+            headers: { ...AUTHORIZED, ...headers },
+          });
+          const [response] = (await once(outgoing.end(JSON.stringify(input)), 'response')) as [
+            IncomingMessage,
+          ];
+          let text = '';
+          response
+            .on('data', (part: Buffer) => (text += String(part)))
+            .on('error', () => undefined);
+          await until(
+            `the message of ${target}`,
+            () => text.includes(body) && (response.complete || text.endsWith('\n\n')),
+          );
+          agent.destroy();
+        }
+      // This write commits after the releases that the first rounds would have caused.
+      await direct.topic(topic).publish('last', { delayMs: 60_000 });
+      expect((await direct.topics.get(topic)).stats).toMatchObject({ leased: 12, delivered: 12 });
     }));
 
   it('a stream delivers each message without buffering, and idle connections survive', () =>

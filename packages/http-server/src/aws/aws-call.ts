@@ -58,7 +58,9 @@ export class AwsCall {
   readonly body: Buffer;
   readonly #call: Call;
   /** Starts renewing the leases in a response that has just been written. */
-  #onSent: ((bytes: number) => void) | undefined;
+  #leased:
+    | { readonly request: ReceiveRequest; readonly deliveries: LeasedBatch['deliveries'] }
+    | undefined;
   #freeRoom: (() => void) | undefined;
   #hasTakenEffect = false;
 
@@ -247,12 +249,20 @@ export class AwsCall {
 
   /** Sends the response, and renews the leases of any received messages until the response has reached the client. */
   respond(reply: Reply): undefined {
+    const { isDone, node } = this.#call;
     this.#call.respond(reply);
     this.#freeRoom?.();
-    this.#onSent?.(lengthOf(reply.body));
+    if (this.#leased === undefined) return;
+    const { request, deliveries } = this.#leased;
+    const { topic, leaseMs } = request;
+    const bytes = lengthOf(reply.body);
+    const messages = { topic, leaseMs, handles: () => deliveries, endsAt: () => bytes };
+    if (isDone) node.leaseRenewer.unsent(topic, deliveries);
+    else node.leaseRenewer.sent(this.request, bytes, messages);
   }
 
-  #track({ topic, leaseMs }: ReceiveRequest, { deliveries }: LeasedBatch): void {
+  #track(request: ReceiveRequest, { deliveries }: LeasedBatch): void {
+    const { topic } = request;
     const { node } = this.#call;
     node.workers.delivered(this.#call, topic, deliveries);
     this.#call.deliveredTopic = topic;
@@ -262,12 +272,6 @@ export class AwsCall {
       ? undefined
       : node.deliveryRoom.reserveBytes(topic, bodyBytes);
     if (this.#freeRoom !== undefined) this.#call.onDone(this.#freeRoom);
-    this.#onSent = (bytes) =>
-      node.leaseRenewer.sent(this.request, bytes, {
-        topic,
-        leaseMs,
-        handles: () => deliveries,
-        endsAt: () => bytes,
-      });
+    this.#leased = { request, deliveries };
   }
 }

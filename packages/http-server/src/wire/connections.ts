@@ -27,6 +27,19 @@ interface Activity {
 
 type TrackedSocket = Socket & { [ACTIVITY]?: Activity };
 
+/**
+ * Closes a client's connection with a TCP reset. Returns whether that has discarded the data that the kernel had not
+ * sent yet. After an ordinary close, the kernel still delivers that data.
+ */
+export function resetConnection(socket: TrackedSocket): boolean {
+  // Only the TCP socket below a TLS socket can be reset.
+  const tcp = socket[ACTIVITY]?.socket ?? socket;
+  const canReset = !socket.destroyed && !socket.writableEnded && !('encrypted' in tcp);
+  if (canReset) tcp.resetAndDestroy();
+  socket.destroy();
+  return canReset;
+}
+
 /** Tracks and limits the client connections of a port, so that enough file descriptors remain for the log and the store. */
 export class Connections {
   /** Called when a new connection exceeds the limit. */

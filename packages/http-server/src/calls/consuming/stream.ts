@@ -79,7 +79,9 @@ class MessageFeed implements StreamSink {
       token,
     }));
     const leased = { topic, leaseMs, handles: () => handles, endsAt, ends };
-    this.#call.node.leaseRenewer.sent(this.#call.request, text.length, leased);
+    const { node, request } = this.#call;
+    // Node.js passes the events to the socket in the next tick, and only then is their position known.
+    process.nextTick(() => node.leaseRenewer.sent(request, text.length, leased));
   }
 
   end(why: StreamEnd): void {
@@ -87,7 +89,7 @@ class MessageFeed implements StreamSink {
     if (!this.#isBusy) this.#events?.end(this.#reasonOf(why));
   }
 
-  /** Ends the stream because the client lost access. Messages still in transit are released. */
+  /** Ends the stream because the client lost access. Messages that are still being written are discarded. */
   #revoke(why: ErrorReply): void {
     const { response } = this.#call;
     this.#stream?.close();

@@ -7,17 +7,20 @@ import { type ArrivalListener, DOWNSTREAM_BUFFER_BYTES } from './response-tracke
 export const RELAYED_PATH = '/v1/relayed';
 
 /**
- * A relaying node that sends no report for this long is assumed to have failed. It normally reports several times per
- * second.
+ * A relaying node that sends no report for this long has delivered the response, or has failed. In either case, the
+ * client may have the messages. A node normally reports several times per second.
  */
 const SILENT_MS = 3_000;
 
-/** A report line has the response ID, the number of body bytes delivered, and `lost` if the connection broke. */
-const LINE = /^([\da-f]{32}) (\d{1,15})( lost)?$/;
+/**
+ * A report line has the response ID and the number of body bytes delivered. If the connection has ended, the line ends
+ * in `cut`, and has the most bytes that can have been delivered.
+ */
+const LINE = /^([\da-f]{32}) (\d{1,15})( cut)?$/;
 
 /** Formats one report line for `RelayedResponses.handleReport`. */
-export const relayLine = (id: string, arrivedBytes: number, isLost: boolean): string =>
-  `${id} ${arrivedBytes}${isLost ? ' lost' : ''}\n`;
+export const relayLine = (id: string, arrivedBytes: number, isCutOff: boolean): string =>
+  `${id} ${arrivedBytes}${isCutOff ? ' cut' : ''}\n`;
 
 interface Part {
   readonly listener: ArrivalListener;
@@ -27,8 +30,6 @@ interface Part {
 
 interface RelayedResponse {
   parts: Part[];
-  arrivedBytes: number;
-  hasReport: boolean;
   readonly silence: NodeJS.Timeout;
 }
 
@@ -54,30 +55,23 @@ export class RelayedResponses {
    */
   handleReport(lines: string): void {
     for (const line of lines.split('\n')) {
-      const [, id = '', bytes, lost] = LINE.exec(line) ?? [];
+      const [, id = '', bytes, cut] = LINE.exec(line) ?? [];
       const response = this.#responses.get(id);
       if (response === undefined) continue;
-      response.hasReport = true;
-      response.arrivedBytes = Number(bytes);
-      if (lost === undefined) this.#advance(id, response);
-      else this.#lose(id, response);
+      if (cut === undefined) this.#advance(id, response, Number(bytes));
+      else this.#cutOff(id, response, Number(bytes));
     }
   }
 
   #begin(id: string): RelayedResponse {
-    const silence = setTimeout(() => {
-      // If the relaying node reported bytes in transit and then went silent, assume that the node has failed.
-      if (response.hasReport) this.#lose(id, response);
-      else this.#responses.delete(id);
-    }, SILENT_MS).unref();
-    const response: RelayedResponse = { parts: [], arrivedBytes: 0, hasReport: false, silence };
+    const silence = setTimeout(() => this.#responses.delete(id), SILENT_MS).unref();
+    const response: RelayedResponse = { parts: [], silence };
     this.#responses.set(id, response);
     return response;
   }
 
-  #advance(id: string, response: RelayedResponse): void {
-    const { arrivedBytes, silence } = response;
-    silence.refresh();
+  #advance(id: string, response: RelayedResponse, arrivedBytes: number): void {
+    response.silence.refresh();
     const hasArrived = response.parts.every(({ endsAt }) => endsAt <= arrivedBytes);
     response.parts = response.parts.filter(
       ({ endsAt }) => !hasArrived && endsAt > arrivedBytes - DOWNSTREAM_BUFFER_BYTES,
@@ -86,10 +80,10 @@ export class RelayedResponses {
     for (const { listener, endsAt } of response.parts) listener.inTransit(endsAt - arrivedBytes);
   }
 
-  #lose(id: string, response: RelayedResponse): void {
+  #cutOff(id: string, response: RelayedResponse, arrivedBytesMax: number): void {
     this.#forget(id, response);
     for (const { listener, endsAt } of response.parts)
-      listener.lost(endsAt - response.arrivedBytes);
+      listener.cutOff(Math.max(0, endsAt - arrivedBytesMax));
   }
 
   #forget(id: string, { silence }: RelayedResponse): void {

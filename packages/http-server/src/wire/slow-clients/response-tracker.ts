@@ -1,7 +1,8 @@
 import type { Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { TLSSocket } from 'node:tls';
-import { type Connection, SendQueues, connectionOf } from './send-queues.ts';
+import { resetConnection } from '../connections.ts';
+import { type Connection, type SendQueue, SendQueues, connectionOf } from './send-queues.ts';
 
 /** A response counts as slow after this long in transit. */
 export const SLOW_MS = 1000;
@@ -33,8 +34,11 @@ export interface ArrivalListener {
   inTransit(leftBytes: number): void;
   /** Called when the whole response has been delivered. */
   arrived?(): void;
-  /** Called when the last `leftBytes` will never be delivered. */
-  lost(leftBytes: number): void;
+  /**
+   * Called when the connection has ended before the delivery was confirmed. The last `missingBytes` have certainly not
+   * arrived. All other bytes may have, so `missingBytes` is 0 if nothing is known.
+   */
+  cutOff(missingBytes: number): void;
 }
 
 interface TrackedResponse {
@@ -62,12 +66,17 @@ interface TrackedConnection {
   lastProgressMs: number;
   /** When the client closed its side of the connection. */
   clientClosedMs: number | undefined;
+  /** Whether the operating system has not accepted the last written byte yet. */
+  isBacklogged: boolean;
   readonly forget: () => void;
 }
 
 /**
- * Tracks written responses until they reach the client or are lost. A completed write does not prove delivery, because
- * the operating system buffers megabytes. Responses that arrive quickly cost almost nothing to track.
+ * Tracks written responses until they reach the client or their connection ends. A completed write does not prove
+ * delivery, because the operating system buffers megabytes. Responses that arrive quickly cost almost nothing to track.
+ *
+ * A broken connection does not prove a loss either. Proxies such as HAProxy reset a connection after they have delivered
+ * its response. Bytes therefore count as missing only if they never left this process, or if this node discarded them.
  */
 export class ResponseTracker {
   readonly #idleMs: number;
@@ -101,12 +110,16 @@ export class ResponseTracker {
       sinceMs: now,
       arrivalMs: Infinity,
     };
-    this.#trackedOf(socket, now).responses.push(response);
+    const tracked = this.#trackedOf(socket, now);
+    tracked.responses.push(response);
     if (!this.#isWatching) void this.#watch();
     return (bytes) => {
       response.endsAt = socket.bytesWritten;
       response.readBytes = socket.bytesRead;
       response.bytes = bytes;
+      // A TLS socket learns only later in this iteration of the event loop that a write has completed.
+      if (socket instanceof TLSSocket) setImmediate(noteBacklog, tracked);
+      else noteBacklog(tracked);
     };
   }
 
@@ -135,6 +148,7 @@ export class ResponseTracker {
     const known = this.#connections.get(socket);
     if (known !== undefined) return known;
     const closed = (hasFailed: boolean): void => this.#closed(tracked, hasFailed);
+    const flushed = (): void => void (tracked.isBacklogged = false);
     const tracked: TrackedConnection = {
       socket,
       connection: connectionOf(socket),
@@ -143,9 +157,10 @@ export class ResponseTracker {
       seenBytes: 0,
       lastProgressMs: now,
       clientClosedMs: undefined,
-      forget: () => socket.off('close', closed),
+      isBacklogged: false,
+      forget: () => socket.off('close', closed).off('drain', flushed).off('finish', flushed),
     };
-    socket.on('close', closed);
+    socket.on('close', closed).on('drain', flushed).on('finish', flushed);
     this.#connections.set(socket, tracked);
     return tracked;
   }
@@ -194,7 +209,7 @@ export class ResponseTracker {
     const queue = queues.of(tracked.connection);
     // The kernel lists a closed connection until all the connection's data is delivered, and for a while afterward. A
     // missing entry therefore means that the connection was reset.
-    if (queue === undefined && socket.destroyed && queues.areKnown) return this.#lost(tracked);
+    if (queue === undefined && socket.destroyed && queues.areKnown) return this.#cutOff(tracked);
     const arrived = socket.bytesWritten - socket.writableLength - (queue?.unackedBytes ?? 0);
     const now = performance.now();
     // Node.js does not report the progress of a pending write, so `arrived` is an underestimate during a write. Any
@@ -206,14 +221,8 @@ export class ResponseTracker {
     } else if (
       now - tracked.lastProgressMs >
       (queue?.isUnreachable === true ? DEAD_MS : this.#idleMs)
-    ) {
-      this.#lost(tracked);
-      // The leases have just been released, so reset the connection to discard the messages that are still buffered.
-      // Node.js cannot reset a TLS socket, so destroy it instead.
-      if (socket instanceof TLSSocket) socket.destroy();
-      else socket.resetAndDestroy();
-      return;
-    }
+    )
+      return this.#disconnect(tracked, queue);
     tracked.seenBytes = arrived;
     tracked.arrivedBytes = Math.max(arrived, tracked.arrivedBytes);
     for (const response of tracked.responses) {
@@ -246,17 +255,35 @@ export class ResponseTracker {
   #closed(tracked: TrackedConnection, hasFailed: boolean): void {
     const { readableEnded, writableFinished } = tracked.socket;
     const isTruncated = tracked.responses.some(({ endsAt }) => endsAt === undefined);
-    if (hasFailed || isTruncated || !(readableEnded || writableFinished)) this.#lost(tracked);
+    const isClean = !hasFailed && (readableEnded || writableFinished);
+    if (!isClean || isTruncated || tracked.isBacklogged) this.#cutOff(tracked);
     // A client that closed its side without a reset has read everything.
     else if (readableEnded) this.#keep(tracked, () => false);
   }
 
-  /** Reports all undelivered data on the connection as lost. */
-  #lost(tracked: TrackedConnection): void {
-    const { responses } = tracked;
+  /** Disconnects a client that has stalled or has become unreachable. */
+  #disconnect(tracked: TrackedConnection, queue: SendQueue | undefined): void {
+    noteBacklog(tracked);
+    // A TLS socket emits `close` during the reset.
+    tracked.forget();
+    const isDiscarded = resetConnection(tracked.socket);
+    // An unreachable client may have received the bytes whose acknowledgment is missing.
+    const unsentBytes = isDiscarded && queue?.isUnreachable === false ? queue.unackedBytes : 0;
+    // The kernel also counts TLS records and chunk headers, which take less than half of the bytes.
+    this.#cutOff(tracked, Math.ceil(unsentBytes / 2));
+  }
+
+  /** Stops tracking a connection that has ended. `discardedBytes` had been accepted by the kernel, but never sent. */
+  #cutOff(tracked: TrackedConnection, discardedBytes = 0): void {
+    const { responses, socket, isBacklogged } = tracked;
     tracked.responses = [];
     this.#forget(tracked);
-    for (const response of responses) response.listener.lost(undeliveredBytes(response, tracked));
+    // A closed socket no longer counts the writes that it had queued.
+    const writtenBytes = Math.max(socket.bytesWritten, responses.at(-1)?.endsAt ?? 0);
+    // Node.js does not report the progress of a pending write, so only its last byte is certainly missing.
+    const arrivedBytesMax = writtenBytes - discardedBytes - (isBacklogged ? 1 : 0);
+    for (const { listener, endsAt = writtenBytes } of responses)
+      listener.cutOff(Math.max(0, endsAt - arrivedBytesMax));
   }
 }
 
@@ -264,6 +291,13 @@ const undeliveredBytes = (
   { endsAt }: TrackedResponse,
   { socket, arrivedBytes }: TrackedConnection,
 ): number => (endsAt ?? socket.bytesWritten) - arrivedBytes;
+
+/** Records a write that is still pending, but only if a `drain` or `finish` event will report its completion. */
+function noteBacklog(tracked: TrackedConnection): void {
+  const { destroyed, writableNeedDrain, writableEnded, writableLength } = tracked.socket;
+  if (!destroyed && writableLength > 0 && (writableNeedDrain || writableEnded))
+    tracked.isBacklogged = true;
+}
 
 /** Estimates when the last bytes will reach the client, based on the transfer rate so far. */
 function estimateArrival({ bytes, sinceMs }: TrackedResponse, now: number): number {

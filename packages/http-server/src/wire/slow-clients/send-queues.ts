@@ -73,7 +73,7 @@ const FIELDS_LENGTH_MAX = 80;
 const FAILED_ATTEMPTS_MIN = 3;
 
 /** The state of a connection's send queue in the kernel. */
-interface SendQueue {
+export interface SendQueue {
   /** Number of bytes that the client has not acknowledged. */
   readonly unackedBytes: number;
   /** Whether the client has stopped acknowledging packets, which means that it is down or unreachable. */
