@@ -6,7 +6,7 @@ import { type ConnectOptions, connect } from '@rrmq/client';
 import { testCertificate, testKey } from '@rrmq/test-support/test-certificate';
 import { parseOptions } from '../src/common/options.ts';
 import { CallScope } from '../src/transport/call-scope.ts';
-import { SOCKETS_MAX } from '../src/transport/connection-pool.ts';
+import { REQUESTS_MAX } from '../src/transport/connection-pool.ts';
 import { type RawRequest, Transport } from '../src/transport/transport.ts';
 import { timeOutInBackoff } from './support/deadlines.ts';
 import { errorOf, until } from './support/fixture.ts';
@@ -34,7 +34,7 @@ async function start(script: Script, options: ConnectOptions = {}, isTls = false
     transport.destroy();
     await node[Symbol.asyncDispose]();
   };
-  return { node, sockets, send, [Symbol.asyncDispose]: dispose };
+  return { node, transport, sockets, send, [Symbol.asyncDispose]: dispose };
 }
 
 const echo: Script = ({ body }, response) => response.end(body, 'latin1');
@@ -114,16 +114,42 @@ describe('a hot call', () => {
     await using test = await start((_, response) => held.push(response));
     const [sent, waiting] = [new AbortController(), new AbortController()];
     const first = test.send('first', sent.signal);
-    for (let count = 1; count < SOCKETS_MAX; count++) void test.send('other');
+    for (let count = 1; count < REQUESTS_MAX; count++) void test.send('other');
     const aborted = test.send('aborted', waiting.signal);
     void test.send('next');
-    await until(() => held.length === SOCKETS_MAX);
+    await until(() => held.length === REQUESTS_MAX);
     waiting.abort();
     expect(await aborted).toMatchObject({ code: 'aborted', outcome: 'none' });
     sent.abort();
     expect(await first).toMatchObject({ code: 'aborted', outcome: 'unknown' });
-    await until(() => held.length > SOCKETS_MAX);
+    await until(() => held.length > REQUESTS_MAX);
     expect(test.node.seen.at(-1)?.body).toBe('next');
+  });
+
+  it('does not wait for long polls', async () => {
+    const held: ServerResponse[] = [];
+    await using test = await start(({ body }, response) =>
+      body === 'poll' ? held.push(response) : response.end(body),
+    );
+    const scope = new CallScope({ timeoutMs: 60_000 });
+    const poll = {
+      method: 'POST',
+      path: '/',
+      headers: {},
+      body: 'poll',
+      isLongPoll: true,
+    } as const;
+    // The first call takes the fast path, and the second uses got.
+    for (const name of ['receive', 'purgeTopic'] as const) {
+      for (let count = 0; count <= REQUESTS_MAX; count++)
+        void test.transport.exchange(test.node.url, { ...poll, name }, scope);
+      await until(() => held.length > REQUESTS_MAX);
+      const request = { ...poll, name, body: 'other', isLongPoll: false };
+      const reply = await test.transport.exchange(test.node.url, request, scope);
+      expect(reply).toMatchObject({ body: 'other' });
+      held.length = 0;
+    }
+    scope.dispose();
   });
 
   it('reports a node that has stopped as unreachable', async () => {

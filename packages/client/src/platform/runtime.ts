@@ -62,7 +62,7 @@ export function watchPromises(onSettled: (promise: Promise<unknown>) => void): (
  */
 export const HAS_SOCKETS: boolean = true;
 
-/** Maximum number of concurrent requests that wait for a job. This leaves half of the connections for other calls. */
+/** Maximum number of concurrent requests that wait for a job. Each takes one of the node's connections. */
 export const LONG_POLLS_MAX: number = 128;
 
 /** Returns `hostname:pid`, except in Deno, where reading the host name needs a permission. */

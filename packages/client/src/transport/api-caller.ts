@@ -442,6 +442,7 @@ export class ApiCaller {
       hold,
       responseTimeoutMs: waitMs + answerTimeoutMs,
       dueMs: waitMs,
+      isLongPoll: waitMs > 0 || hold !== undefined,
     };
   }
 
@@ -474,6 +475,7 @@ export class ApiCaller {
       },
       body: text,
       responseTimeoutMs,
+      isLongPoll: waitMs > 0,
       // These requests are rare, and get no second attempt after a silent one.
       needsNewConnection: hasOneAttempt(name) || changesCluster(name),
     };

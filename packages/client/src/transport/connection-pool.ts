@@ -1,7 +1,10 @@
 import { Connection, type ConnectionOwner, type Exchange, type Origin } from './connection.ts';
 
-/** Maximum number of connections per node. Further requests queue in the client instead of in the node. */
-export const SOCKETS_MAX = 256;
+/**
+ * Maximum number of concurrent requests per node. Further requests queue in the client instead of in the node. Long
+ * polls neither count nor queue, because each idle consumer has one, and they would leave no room for other requests.
+ */
+export const REQUESTS_MAX = 256;
 
 /** The keep-alive connections to one node. */
 export class ConnectionPool implements ConnectionOwner {
@@ -9,6 +12,8 @@ export class ConnectionPool implements ConnectionOwner {
   readonly #connections = new Set<Connection>();
   /** The most recently used connection is last. It is reused first, because it is the least likely to be stale. */
   readonly #idle: Connection[] = [];
+  /** The connections that carry a long poll. */
+  readonly #polling = new Set<Connection>();
   /** Requests that wait for a connection, oldest first. `maxPendingCalls` bounds their number. */
   readonly #waiting = new Set<Exchange>();
 
@@ -22,10 +27,10 @@ export class ConnectionPool implements ConnectionOwner {
   }
 
   send(exchange: Exchange): void {
-    const connection = this.#idle.pop();
-    if (connection !== undefined) connection.send(exchange);
-    else if (this.#connections.size < SOCKETS_MAX) this.#connect(exchange);
-    else this.#waiting.add(exchange);
+    if (!exchange.isLongPoll && this.#isFull) return void this.#waiting.add(exchange);
+    const connection = this.#idle.pop() ?? this.#connect(exchange);
+    if (connection !== undefined && exchange.isLongPoll) this.#polling.add(connection);
+    return connection?.send(exchange);
   }
 
   /** Fails a request that has no response yet. Closing its connection tells the node to stop serving the request. */
@@ -46,32 +51,39 @@ export class ConnectionPool implements ConnectionOwner {
   }
 
   onIdle(connection: Connection): void {
+    this.#polling.delete(connection);
     this.#idle.push(connection);
     this.#sendWaiting();
   }
 
   onClosed(connection: Connection): void {
     this.#connections.delete(connection);
+    this.#polling.delete(connection);
     const index = this.#idle.indexOf(connection);
     if (index !== -1) this.#idle.splice(index, 1);
     this.#sendWaiting();
   }
 
-  #connect(exchange: Exchange): void {
+  get #isFull(): boolean {
+    return this.#connections.size - this.#idle.length - this.#polling.size >= REQUESTS_MAX;
+  }
+
+  /** Opens a connection for a request, or fails the request. */
+  #connect(exchange: Exchange): Connection | undefined {
     let connection: Connection;
     try {
       connection = new Connection(this.#origin, this);
     } catch (cause) {
       // Invalid socket or TLS settings throw instead of emitting an error.
       exchange.onEnd({ cause, isSent: false, isTimeout: false });
-      return;
+      return undefined;
     }
     this.#connections.add(connection);
-    connection.send(exchange);
+    return connection;
   }
 
   #sendWaiting(): void {
-    if (this.#waiting.size === 0) return;
+    if (this.#waiting.size === 0 || this.#isFull) return;
     const [oldest] = this.#waiting;
     if (oldest === undefined) return;
     this.#waiting.delete(oldest);

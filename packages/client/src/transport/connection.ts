@@ -50,6 +50,7 @@ export interface Exchange {
   readonly chunks: readonly (string | Uint8Array)[];
   /** How long the connection may be idle before the response starts. */
   readonly idleMs: number;
+  readonly isLongPoll: boolean;
   readonly hold?: Hold | undefined;
   onHeaders(): void;
   /** Called exactly once. */

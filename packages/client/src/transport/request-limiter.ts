@@ -1,7 +1,7 @@
 import type { CallScope } from './call-scope.ts';
-import { SOCKETS_MAX } from './connection-pool.ts';
+import { REQUESTS_MAX } from './connection-pool.ts';
 
-/** Limits the concurrent requests per node behind a proxy. An agent's `maxSockets` ignores tunnels that are still opening. */
+/** Applies `REQUESTS_MAX` to the requests that got sends. An agent's `maxSockets` would also count long polls. */
 export class RequestLimiter {
   /** `maxPendingCalls` bounds the number of waiting requests. */
   readonly #nodes = new Map<string, { active: number; readonly waiting: Set<() => void> }>();
@@ -11,7 +11,7 @@ export class RequestLimiter {
     if (scope.end !== undefined) return false;
     const node = this.#nodes.get(url) ?? { active: 0, waiting: new Set() };
     this.#nodes.set(url, node);
-    if (node.active < SOCKETS_MAX) {
+    if (node.active < REQUESTS_MAX) {
       node.active++;
       return true;
     }
