@@ -378,13 +378,14 @@ class AsyncWorker:
     def _dispatch(self) -> None:
         while delivery := self._consumer.take(block=False):
             work = handle(self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done)
-            task = self._loop.create_task(work)
+            task = delivery.task = self._loop.create_task(work)
             self._tasks[task] = delivery
             delivery.on_interrupt = partial(self._schedule, partial(delivery.cancel_task, task))
             task.add_done_callback(self._free)
 
     def _free(self, task: asyncio.Task[None]) -> None:
         delivery = self._tasks.pop(task)
+        delivery.task = None
         if not task.cancelled() and isinstance(error := task.exception(), Exception):
             self._consumer.fail_unexpectedly(delivery, error)
         self._consumer.free(delivery)

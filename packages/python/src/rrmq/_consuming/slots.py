@@ -35,6 +35,8 @@ class Slots:
         self._returning: dict[Delivery, None] = {}
         # The timed-out jobs whose handlers have lost their slots and are still running.
         self.hung: set[Delivery] = set()
+        # When a job last gave up its slot.
+        self.left_at = 0.0
         self._controls = controls
         self._on_return = on_return
         self._available = threading.Condition(self.lock)
@@ -94,7 +96,8 @@ class Slots:
         self._returning.pop(delivery, None)
         if delivery in self.running:
             self.running.remove(delivery)
-            self.prefetch_size.note_running(len(self.running), self._controls.concurrency, monotonic())
+            self.left_at = monotonic()
+            self.prefetch_size.note_running(len(self.running), self._controls.concurrency, self.left_at)
         self.fill()
 
     def fill(self) -> None:

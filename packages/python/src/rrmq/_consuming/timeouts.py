@@ -1,7 +1,9 @@
 """Enforces `job_timeout`, and frees the slots of handlers that ignore it."""
 
+import asyncio
 import math
 from collections.abc import Callable
+from itertools import chain
 from typing import NamedTuple
 
 from .._common.log import log
@@ -15,6 +17,13 @@ from .slots import Slots
 UNWIND_SECONDS = 1.0
 # Each timed-out handler that never returns keeps a thread and its connections, so their number is limited.
 HUNG_MAX = 64
+# A shorter pause of the process is ordinary load, which counts toward every timeout.
+FREEZE_SECONDS_MIN = 0.25
+# A handler without a timeout may block the jobs of other workers for this long.
+BLOCK_SECONDS_MAX = 3600
+
+# The timeouts of the running workers, which share the GIL and may share an event loop.
+active_timeouts: set["JobTimeout"] = set()
 
 
 class TimeLimit(NamedTuple):
@@ -26,6 +35,11 @@ class TimeLimit(NamedTuple):
     @property
     def reason(self) -> str:
         return f"The handler did not finish within the job timeout of {self.seconds:g} s."
+
+
+def _share_loop(one: Delivery, other: Delivery) -> bool:
+    first, second = one.task, other.task
+    return first is not None and second is not None and first.get_loop() is second.get_loop()
 
 
 class JobTimeout:
@@ -48,6 +62,7 @@ class JobTimeout:
         self._on_late = on_late
         self._is_supervised = is_supervised
         self._is_clogged = False
+        self._checked_at = 0.0
 
     def _get_seconds(self, delivery: Delivery) -> float:
         return delivery.timeout or self._seconds
@@ -60,9 +75,51 @@ class JobTimeout:
         is_final = retry_on is not None and is_rejection(TimeoutError(), retry_on)
         return TimeLimit(seconds, "reject" if is_final else "nack")
 
-    def fail_late(self, now: float) -> None:
+    def _list_running(self) -> list[Delivery]:
         with self._slots.lock:
-            running = list(self._slots.running)
+            return list(self._slots.running)
+
+    def _list_on_time(self, now: float) -> list[Delivery]:
+        """Returns the running jobs that may still block."""
+        # Excused time counts here, or two jobs would excuse each other forever.
+        limits = ((each, self._get_seconds(each)) for each in self._list_running() if not each.is_interrupted)
+        return [
+            each
+            for each, seconds in limits
+            if now - each.started_at + each.excused_seconds
+            <= (BLOCK_SECONDS_MAX if seconds == math.inf else seconds)
+        ]
+
+    def _excuse_blocks(self, running: list[Delivery], now: float) -> None:
+        """Stops the timeouts for the time in which another handler has held the GIL or their event loop."""
+        since, self._checked_at = self._checked_at, now
+        others = active_timeouts - {self}
+        has_ended_job = any(each._slots.left_at > since for each in others)
+        foreign: list[Delivery] | None = None
+        own: list[Delivery] = []
+        for delivery in running:
+            seconds, task = self._get_seconds(delivery), delivery.task
+            elapsed = now - max(since, delivery.started_at)
+            was_frozen = elapsed >= FREEZE_SECONDS_MIN
+            is_held_up = task is not None and asyncio.current_task(task.get_loop()) not in (None, task)
+            if seconds == math.inf or delivery.is_interrupted or not (was_frozen or is_held_up):
+                continue
+            if foreign is None:
+                foreign = [job for each in others for job in each._list_on_time(now)]
+                own = self._list_on_time(now)
+            # The tasks of one worker can have different timeouts.
+            suspects = chain(foreign, (each for each in own if self._get_seconds(each) > seconds))
+            if was_frozen:
+                is_excused = has_ended_job or any(suspects)
+            else:
+                is_excused = any(_share_loop(delivery, each) for each in suspects)
+            if is_excused and elapsed > 0:
+                delivery.started_at += elapsed
+                delivery.excused_seconds += elapsed
+
+    def fail_late(self, now: float) -> None:
+        running = self._list_running()
+        self._excuse_blocks(running, now)
         for delivery in running:
             has_started = not (delivery.awaits_turn or delivery.is_announcing)
             seconds = self._get_seconds(delivery)

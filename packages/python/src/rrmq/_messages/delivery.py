@@ -4,6 +4,7 @@ import asyncio
 import base64
 import io
 import math
+from asyncio import Task
 from collections.abc import Callable
 from concurrent.futures import Future
 from contextvars import Context, ContextVar
@@ -62,6 +63,8 @@ class Delivery:
     # Whether a step function waits for a nested call, and since when a request has waited for the cluster.
     is_in_nested_wait: bool = False
     stalled_at: float = math.inf
+    # How far `started_at` has moved, because other handlers have blocked this one.
+    excused_seconds: float = 0
     is_announcing: bool = False
     is_announced: bool = False
     # Whether the lease must be extended ahead of its schedule.
@@ -91,6 +94,8 @@ class Delivery:
     on_interrupt: Callable[[], object] | None = None
     # From when the worker command may kill the process, unless the handler has ended.
     kill_at: float | None = None
+    # The asyncio task that runs the handler.
+    task: "Task[Any] | None" = None
     # The functions that an async handler is running in the default executor.
     thread_calls: set[Future[Any]] | None = None
     # Tells the job's durable steps about an interruption, a free slot or a shutdown.

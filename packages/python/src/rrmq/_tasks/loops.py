@@ -151,6 +151,9 @@ class _Call:
         adopt_context(self._context)
         _current_call.set(self)
         _waiting_task.set(None)
+        delivery, outer_task = self.delivery, self.delivery.task if self.delivery else None
+        if delivery:
+            delivery.task = asyncio.current_task()
         try:
             value = await self._work()
         except GeneratorExit:
@@ -165,6 +168,8 @@ class _Call:
             self.loop.call_soon(self._end, value, None)
         finally:
             self.has_returned = True
+            if delivery:
+                delivery.task = outer_task
 
     def _note_shutdown(self) -> None:
         """Releases the job. A second cancellation would cut its `finally` blocks short."""
