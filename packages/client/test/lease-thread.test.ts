@@ -13,11 +13,13 @@ function watchLease(urls: readonly string[]): Disposable {
     logins: new Map(),
     network: { tls: {}, proxies: undefined },
   });
-  const table = new SharedLeaseTable(1);
+  const table = new SharedLeaseTable(1, thread.trackBlocking(Infinity, false));
   table.add('T'.repeat(TOKEN_LENGTH), undefined);
   const unwatch = thread.watch({
     ...table.shared,
+    topic: 't',
     path: '/extend',
+    extendForMs: Infinity,
     leaseMs: 100,
     blockedMsMax: Infinity,
   });

@@ -287,7 +287,7 @@ function startConsumer<Body, Made extends AsyncDisposable & { stop(): Promise<vo
     concurrency,
     leaseMs,
     extendForMs: extendForMs ?? Infinity,
-    blockedMsMax: extendForMs ?? Math.max(jobTimeoutMs ?? 0, BLOCKED_MS_MAX),
+    blockedMsMax: jobTimeoutMs ?? extendForMs ?? BLOCKED_MS_MAX,
     jobTimeoutMs,
     thread,
     onReceiveError: reporter.receiveFailed,

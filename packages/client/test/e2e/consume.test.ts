@@ -393,9 +393,71 @@ describe('a message that blocks or crashes its consumer', () => {
       } finally {
         writeFileSync(thaw, '');
       }
-      expect(await ran).toEqual({ code: 0, output: '' });
+      const warning = `^.RRMQ_BLOCKED_TOO_LONG.* "${timed.name}" .*jobTimeoutMs: 3000.*\n$`;
+      expect(await ran).toEqual({ code: 0, output: expect.stringMatching(warning) });
     },
   );
+
+  it('is reported with the name of the timeout if the blocked handler returns too late', async () => {
+    const topic = await topicOf([1], { leaseMs: 1000, maxFailures: 2 });
+    using folder = new TempFolder();
+    const [file, thaw] = [folder.file('worker.mjs'), folder.file('thaw')];
+    writeFileSync(
+      file,
+      `import { existsSync } from 'node:fs';
+       import { connect } from ${JSON.stringify(BUILT_SDK)};
+       const freeze = () => {
+         while (!existsSync(${JSON.stringify(thaw)}))
+           Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+       };
+       const onError = (error) => (console.log(error.code, error.message), process.exit());
+       connect(${JSON.stringify(cluster.urls)}).topic('${topic.name}').consume(freeze, { jobTimeoutMs: 500, onError });`,
+    );
+    const ran = runModule(file);
+    try {
+      await until('the lease expires', async () => (await statsOf(topic)).failed > 0);
+      // Another worker takes the job, so a late ack no longer counts.
+      await until('the job is redelivered', async () => (await topic.receive()).length > 0);
+    } finally {
+      writeFileSync(thaw, '');
+    }
+    expect((await ran).output).toMatch(/^lease-lost .*jobTimeoutMs: 500/m);
+  });
+
+  it.each([
+    ['from its start', 'client', '', '{ jobTimeoutMs: 60000 }'],
+    ['after an await, on another client', 'connect(urls)', 'await delay(1);', '{}'],
+  ])('does not cost another consumer its job if it blocks %s', async (_, owner, wait, options) => {
+    const settings = { leaseMs: 2500, maxFailures: 1 };
+    const [mails, reports] = [await topicOf([1], settings), await topicOf([1], settings)];
+    using folder = new TempFolder();
+    const file = folder.file('worker.mjs');
+    writeFileSync(
+      file,
+      `import { setTimeout as delay } from 'node:timers/promises';
+       import { connect } from ${JSON.stringify(BUILT_SDK)};
+       const urls = ${JSON.stringify(cluster.urls)};
+       const client = connect(urls);
+       let hasStarted, hasRendered;
+       const reports = ${owner}.topic('${reports.name}').consume(async () => {
+         while (!hasStarted) await delay(10);
+         ${wait}
+         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 6000);
+         hasRendered = true;
+       }, ${options});
+       await reports.pause();
+       const mails = client.topic('${mails.name}').consume(async () => {
+         hasStarted = true;
+         reports.resume();
+         while (!hasRendered) await delay(10);
+         await delay(10);
+         Promise.all([mails.stop(), reports.stop()]).then(() => process.exit());
+       }, { jobTimeoutMs: 2000 });`,
+    );
+    expect(await runModule(file)).toEqual({ code: 0, output: '' });
+    for (const topic of [mails, reports])
+      expect(await statsOf(topic)).toMatchObject({ acked: 1, failed: 0 });
+  });
 
   it.each(['consume', 'consumeBatch'])(
     'keeps its lease if several handlers of %s block in a row, each within jobTimeoutMs',

@@ -65,6 +65,7 @@ export class LeaseExtender {
   readonly #options: LeaseExtenderOptions;
   readonly #leases = new Set<Lease>();
   readonly #spared = new WeakSet<JobRecord>();
+  readonly #timedOut = new WeakSet<JobRecord>();
   #timer: Timer | undefined;
   #leaseMs = 0;
   #isStopped = false;
@@ -236,8 +237,13 @@ export class LeaseExtender {
   drop(record: JobRecord): boolean {
     if (!this.#leave(record)) return false;
     const index = record.tableIndex;
-    if (index !== undefined) this.#options.leaseTable.remove(index);
+    if (index !== undefined && this.#options.leaseTable.remove(index)) this.#timedOut.add(record);
     return true;
+  }
+
+  /** Returns whether the lease thread had stopped extending a dropped delivery's lease because of a job timeout. */
+  hasTimedOut(record: JobRecord): boolean {
+    return this.#timedOut.has(record);
   }
 
   /** Stops extending leases. The signal of an unsettled delivery is still aborted when its lease expires. */

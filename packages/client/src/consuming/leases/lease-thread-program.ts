@@ -4,6 +4,7 @@
  * Every consumer starts this program, so it uses `node:http` instead of the much larger `Transport`.
  * It cannot use `fetch`, which accepts no CA certificates and cannot address the topics `.` and `..`.
  */
+import { writeSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,6 +19,7 @@ import {
   type ThreadFailure,
   type ThreadMessage,
   type WatchedLeases,
+  describeBlockTimeout,
 } from './lease-thread-protocol.ts';
 
 const REQUEST_TIMEOUT_MS = 2500;
@@ -34,7 +36,10 @@ const SHORT_LEASE_MS = 5000;
 /** The fraction of a lease after which a blocked main thread is relieved, and between two extensions. */
 const EXTEND_SHARE = 0.3;
 
-const { headers, logins, network, tokenLength } = workerData as ThreadData;
+/** The fraction of a lease without an extension after which the thread warns. */
+const ENDANGERED_SHARE = 0.6;
+
+const { headers, logins, network, blocking, tokenLength } = workerData as ThreadData;
 // Requests are rare, so each gets a new connection instead of one that a gateway may have forgotten.
 const router = new ProxyRouter(network, { keepAlive: false });
 const watched = new Map<number, LeaseWatch>();
@@ -136,15 +141,15 @@ class CounterAge {
 class LeaseWatch {
   readonly #leases: WatchedLeases;
   readonly #beatAge: CounterAge;
-  readonly #startAge: CounterAge;
+  readonly #callAge = new CounterAge(blocking.calls);
   readonly #timer: NodeJS.Timeout;
   #sentMs = -Infinity;
   #succeededMs = -Infinity;
+  #hasReportedTimeout = false;
 
   constructor(leases: WatchedLeases) {
     this.#leases = leases;
     this.#beatAge = new CounterAge(leases.beats);
-    this.#startAge = new CounterAge(leases.starts);
     this.#timer = setInterval(() => this.#check(), leases.leaseMs / 10);
   }
 
@@ -153,16 +158,36 @@ class LeaseWatch {
   }
 
   #check(): void {
-    const { leaseMs, blockedMsMax, jobTimeoutMs = Infinity } = this.#leases;
+    const { leaseMs, extendForMs, blockedMsMax } = this.#leases;
     const now = performance.now();
     const blockedMs = this.#beatAge.measure(now);
+    const frozenMs = Math.min(blockedMs, this.#callAge.measure(now));
+    if (blockedMs < leaseMs * EXTEND_SHARE) this.#hasReportedTimeout = false;
+    if (blockedMs < leaseMs * EXTEND_SHARE || blockedMs > extendForMs) return;
     // The timer of a job timeout cannot fire in a blocked process, so the lease must expire instead.
-    if (Math.min(blockedMs, this.#startAge.measure(now)) > jobTimeoutMs) return;
-    if (blockedMs < leaseMs * EXTEND_SHARE || blockedMs > blockedMsMax) return;
+    if (frozenMs > Math.max(blockedMsMax, blocking.allowedMs[0] ?? 0))
+      return this.#noteTimeout(Math.min(blockedMs, now - this.#sentMs));
     if (now - this.#sentMs < leaseMs * EXTEND_SHARE) return;
     this.#sentMs = now;
     // An earlier request may still be waiting for a stalled disk, which must not delay this one.
     for (const isSpared of [false, true]) void this.#extend(isSpared);
+  }
+
+  /** Marks the leases that are no longer extended, and reports them shortly before they expire. */
+  #noteTimeout(unextendedMs: number): void {
+    const { topic, leaseMs, jobTimeoutMs, parts, timedOut } = this.#leases;
+    if (jobTimeoutMs === undefined || this.#hasReportedTimeout) return;
+    const held = [...parts.keys()].filter((index) => parts[index] !== LeaseSlot.free);
+    for (const index of held) timedOut[index] = 1;
+    if (held.length === 0 || unextendedMs < leaseMs * ENDANGERED_SHARE) return;
+    this.#hasReportedTimeout = true;
+    const text = `The running jobs in topic ${JSON.stringify(topic)} are losing their leases, and may run again. ${describeBlockTimeout(jobTimeoutMs)}`;
+    try {
+      // An ordinary warning needs the main thread, which may never resume.
+      writeSync(2, `[RRMQ_BLOCKED_TOO_LONG] RrmqWarning: ${text}\n`);
+    } catch {
+      // The standard error stream is closed or full.
+    }
   }
 
   async #extend(isSpared: boolean): Promise<void> {
@@ -182,7 +207,7 @@ class LeaseWatch {
   #reportFailure(reason: string): void {
     const now = performance.now();
     const unextendedMs = Math.min(this.#beatAge.measure(now), now - this.#succeededMs);
-    if (unextendedMs >= this.#leases.leaseMs * 2 * EXTEND_SHARE)
+    if (unextendedMs >= this.#leases.leaseMs * ENDANGERED_SHARE)
       parentPort?.postMessage({ reason } satisfies ThreadFailure);
   }
 }

@@ -7,6 +7,7 @@ import {
   getDefaultCertificates,
 } from '../../platform/default-certificates.ts';
 import { emitWarning } from '../../platform/runtime.ts';
+import { BlockingMember, getBlockingMemory } from './blocking.ts';
 import { readSource } from './lease-thread-program.source.ts';
 import {
   LeaseSlot,
@@ -25,33 +26,36 @@ import {
 export class SharedLeaseTable {
   shared: SharedLeaseMemory = {
     beats: new Int32Array(new SharedArrayBuffer(4)),
-    starts: new Int32Array(new SharedArrayBuffer(4)),
     parts: new Int32Array(),
     spared: new Uint8Array(),
+    timedOut: new Uint8Array(),
     tokens: new Uint8Array(),
   };
+  readonly #blocking: Pick<BlockingPort, 'setBusy'>;
   readonly #free: number[] = [];
   /** The token currently stored in each slot. */
   readonly #written: (string | undefined)[] = [];
 
   /** Creates a table with `size` slots. Deliveries that do not fit are not tracked. */
-  constructor(size: number) {
+  constructor(size: number, blocking: Pick<BlockingPort, 'setBusy'>) {
+    this.#blocking = blocking;
     this.grow(size);
   }
 
   /** Enlarges the table to `size` slots. This replaces `shared`, so the thread must watch the table again. */
   grow(size: number): void {
-    const { beats, starts, parts, spared, tokens } = this.shared;
+    const { beats, parts, spared, timedOut, tokens } = this.shared;
     if (size <= parts.length) return;
     this.shared = {
       beats,
-      starts,
       parts: new Int32Array(new SharedArrayBuffer(4 * size)).fill(LeaseSlot.free),
       spared: new Uint8Array(new SharedArrayBuffer(size)),
+      timedOut: new Uint8Array(new SharedArrayBuffer(size)),
       tokens: new Uint8Array(new SharedArrayBuffer(size * TOKEN_LENGTH)),
     };
     this.shared.parts.set(parts);
     this.shared.spared.set(spared);
+    this.shared.timedOut.set(timedOut);
     this.shared.tokens.set(tokens);
     for (let index = size - 1; index >= parts.length; index--) {
       this.#free.push(index);
@@ -63,15 +67,12 @@ export class SharedLeaseTable {
     Atomics.add(this.shared.beats, 0, 1);
   }
 
-  noteStart(): void {
-    Atomics.add(this.shared.starts, 0, 1);
-  }
-
   /** Adds a delivery and returns its slot index, or -1 if the table is full. */
   add(token: string, at: RunPosition | undefined): number {
     this.beat();
     const index = this.#free.pop() ?? -1;
     if (index < 0) return index;
+    this.#blocking.setBusy(true);
     const text = at?.run ?? token;
     if (this.#written[index] !== text) {
       this.#written[index] = text;
@@ -88,21 +89,28 @@ export class SharedLeaseTable {
     if (index >= 0) this.shared.spared[index] = 1;
   }
 
-  remove(index: number): void {
-    if (index < 0) return;
-    this.shared.parts[index] = LeaseSlot.free;
-    this.shared.spared[index] = 0;
-    this.#free.push(index);
+  /** Frees a slot. Returns whether the thread had stopped extending its lease because of a job timeout. */
+  remove(index: number): boolean {
+    if (index < 0) return false;
+    const { parts, spared, timedOut } = this.shared;
+    const hasTimedOut = timedOut[index] === 1;
+    parts[index] = LeaseSlot.free;
+    spared[index] = 0;
+    timedOut[index] = 0;
+    if (this.#free.push(index) === parts.length) this.#blocking.setBusy(false);
+    return hasTimedOut;
   }
 }
 
-interface LeaseThreadOptions extends Omit<ThreadData, 'tokenLength'> {
+interface LeaseThreadOptions extends Omit<ThreadData, 'blocking' | 'tokenLength'> {
   /** Returns the known node URLs, leader first. Any node can forward an extend request to the leader. */
   readonly nodes: () => readonly string[];
 }
 
 /** What a consumer needs from the thread. A simulator has no thread, because its handlers never block. */
 export type LeaseThreadPort = Pick<LeaseThread, keyof LeaseThread>;
+
+export type BlockingPort = Pick<BlockingMember, keyof BlockingMember>;
 
 /** The codes of the warnings that the process has emitted. Every client would fail alike. */
 const warned = new Set<string>();
@@ -143,6 +151,11 @@ export class LeaseThread {
   /** The URLs of the nodes that the client knows. */
   get urls(): readonly string[] {
     return this.#options.nodes();
+  }
+
+  /** Creates the record of a consumer's use of the event loop. `limitMs` is how long its handlers may block. */
+  trackBlocking(limitMs: number, isTimed: boolean): BlockingPort {
+    return new BlockingMember(limitMs, isTimed);
   }
 
   /** Extends the given leases whenever the main thread is blocked. Returns a function that stops the extensions. */
@@ -202,7 +215,13 @@ export class LeaseThread {
       // A separate file might be missing from a bundled application, and no compiler changes a string.
       // The thread has no `require` of its own if the runtime evaluates the string as an ES module.
       const code = `((require) => {${readSource()}\n})(process.getBuiltinModule);`;
-      const workerData: ThreadData = { headers, logins, network, tokenLength: TOKEN_LENGTH };
+      const workerData: ThreadData = {
+        headers,
+        logins,
+        network,
+        blocking: getBlockingMemory(),
+        tokenLength: TOKEN_LENGTH,
+      };
       // The application's preloaded modules must not run in the thread. Deno needs a permission to read the variables.
       const env = 'Deno' in globalThis ? {} : { ...process.env, NODE_OPTIONS: '' };
       this.#worker = new Worker(code, { eval: true, execArgv: [], env, workerData });

@@ -188,24 +188,27 @@ export class HandlerRun<Body = unknown> {
   async #callAfter(announced: Promise<readonly JobRecord<Body>[]>): Promise<void> {
     this.#enter('announcing');
     const records = await announced;
-    this.#parts.leases.noteStart();
     if (!isBatch(records)) return this.#end();
     this.records = records;
     return this.#callHandler();
   }
 
   #callHandler(): void {
-    const { work, context, suspended, clock, jobTimeoutMs } = this.#parts;
+    const { work, context, suspended, leases, clock, jobTimeoutMs } = this.#parts;
     const [first] = this.records;
-    if (jobTimeoutMs !== undefined) this.timeout = new JobTimeout(jobTimeoutMs, clock, this);
+    if (jobTimeoutMs !== undefined)
+      this.timeout = new JobTimeout(jobTimeoutMs, clock, leases.blocking, this);
     this.#enter('running');
     suspended.end(first.job.id);
     let returned: unknown;
     let isPending: boolean;
+    leases.blocking.enterHandler();
     try {
       returned = context.run(work, this);
+      leases.blocking.leaveHandler();
       isPending = isThenable(returned) || first.execution !== undefined || hasOutputBacklog(first);
     } catch (error) {
+      leases.blocking.leaveHandler();
       this.call = context.returned(false);
       first.execution?.close(error);
       return this.#settle({ kind: 'threw', error });

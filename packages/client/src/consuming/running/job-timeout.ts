@@ -1,5 +1,6 @@
 import { performance } from '../../platform/timers.ts';
 import type { Alarm, Clock } from '../clock.ts';
+import type { BlockingPort } from '../leases/lease-thread.ts';
 
 /** The run that a timeout applies to. */
 interface TimedRun {
@@ -8,21 +9,30 @@ interface TimedRun {
   timeOut(error: DOMException): void;
 }
 
-/** Enforces `jobTimeoutMs` for one run. The time for which the cluster stalls does not count. */
+/**
+ * Enforces `jobTimeoutMs` for one run. The time for which the cluster stalls, or another consumer
+ * blocks the event loop, does not count.
+ */
 export class JobTimeout {
   readonly #limitMs: number;
   readonly #clock: Clock;
+  readonly #blocking: BlockingPort;
   readonly #run: TimedRun;
   /** The time from which the timeout counts. */
   #sinceMs = performance.now();
+  #countExcusedMs: () => number;
+  /** The part of the excused time that has been added to `#sinceMs`. */
+  #excusedMs = 0;
   #alarm: Alarm | undefined;
   /** Whether the timeout became due while a request was in flight. */
   #isOverdue = false;
 
-  constructor(limitMs: number, clock: Clock, run: TimedRun) {
+  constructor(limitMs: number, clock: Clock, blocking: BlockingPort, run: TimedRun) {
     this.#limitMs = limitMs;
     this.#clock = clock;
+    this.#blocking = blocking;
     this.#run = run;
+    this.#countExcusedMs = blocking.startExcusing();
   }
 
   /** Returns whether at least `ms` milliseconds of real time have counted toward the timeout. */
@@ -40,6 +50,8 @@ export class JobTimeout {
   /** Starts the timer, and counts from now. */
   restart(): void {
     this.#sinceMs = performance.now();
+    this.#countExcusedMs = this.#blocking.startExcusing();
+    this.#excusedMs = 0;
     this.start();
   }
 
@@ -49,13 +61,19 @@ export class JobTimeout {
 
   /** Postpones the timeout if a request has stalled, and otherwise applies it if it is overdue. */
   noteResponse(stalledMs: number): void {
-    if (stalledMs > 0) {
-      this.#sinceMs = Math.min(this.#sinceMs + stalledMs, performance.now());
-      this.start();
-    } else if (this.#isOverdue) this.#expire();
+    if (stalledMs > 0) this.#postpone(stalledMs);
+    else if (this.#isOverdue) this.#expire();
+  }
+
+  #postpone(ms: number): void {
+    this.#sinceMs = Math.min(this.#sinceMs + ms, performance.now());
+    this.start();
   }
 
   #expire(): void {
+    const blockedMs = this.#countExcusedMs() - this.#excusedMs;
+    this.#excusedMs += blockedMs;
+    if (blockedMs > 0) return this.#postpone(blockedMs);
     // Only the end of a request shows whether the cluster has caused the delay.
     this.#isOverdue = this.#run.isSending;
     if (this.#isOverdue) return;
