@@ -1,6 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import { defineConfig, type Options } from 'tsup';
 import { computedFiles, sourceFiles } from './scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from './scripts/packing/license-notices.ts';
@@ -51,6 +50,9 @@ const commonJs: Options = {
   onSuccess: () => writeFile('dist/cjs/package.json', '{ "type": "commonjs" }\n'),
 };
 
+/** Prefers ES modules, from which esbuild can drop unused code, such as most commands of the AWS SDK. */
+const sourcesFirst = { conditions: ['@rrmq/source', 'module'], mainFields: ['module', 'main'] };
+
 /** Builds a program as one file that bundles all dependencies except those with native binaries. */
 const program: Options = {
   ...common,
@@ -59,7 +61,7 @@ const program: Options = {
   splitting: true,
   esbuildPlugins: [sourceFiles, licenseNotices],
   esbuildOptions(options) {
-    options.conditions = ['@rrmq/source'];
+    Object.assign(options, sourcesFirst);
     options.legalComments = 'linked';
   },
   banner: {
@@ -76,12 +78,14 @@ const compiledProgram: Options = {
   ...common,
   format: ['cjs'],
   noExternal: [/^(?!esbuild$)/],
-  removeNodeProtocol: false, // `loadLate` matches on the `node:` prefix.
+  removeNodeProtocol: false,
   esbuildOptions(options) {
-    options.conditions = ['@rrmq/source'];
+    Object.assign(options, sourcesFirst);
     options.legalComments = 'linked';
     options.minifyWhitespace = true; // Shrinks the bundle by a third while keeping names for stack traces.
     options.lineLimit = 120;
+    // A script that runs from a code cache cannot use `import()`, so esbuild turns it into `require()`.
+    options.supported = { 'dynamic-import': false };
     options.define = {
       'import.meta.url': '__fileUrl',
     };
@@ -93,11 +97,7 @@ const compiledProgram: Options = {
       'const [__fileUrl, __require] = [__urlOf(__filename), require];',
     ].join('\n'),
   },
-  esbuildPlugins: [
-    { name: 'lean dependencies', setup: makeLean },
-    { name: 'late modules of Node.js', setup: loadLate },
-    licenseNotices,
-  ],
+  esbuildPlugins: [{ name: 'locate LMDB', setup: locateLmdb }, licenseNotices],
   onSuccess: () => cp('node_modules/@rrmq/dashboard/dist', 'dist/ui', { recursive: true }),
 };
 
@@ -117,49 +117,11 @@ const page: Options = {
   onSuccess: () => cp('src/index.html', 'dist/index.html'),
 };
 
-/**
- * Trims the server's dependencies to the parts it uses, and bundles their source files so that they are compiled only
- * once.
- */
-function makeLean(build: PluginBuild): void {
-  const replace = (filter: RegExp, contents: string): void => {
-    // The namespace keeps the replaced library out of the license notices.
-    build.onResolve({ filter }, ({ path }) => ({ path, namespace: 'replaced' }));
-    build.onLoad({ filter, namespace: 'replaced' }, () => ({ contents }));
-  };
-  // Express is used only for routing. It loads much faster without its body and query parsers, file serving and MIME
-  // type database.
-  replace(/^(?:body-parser|mime-db|qs|send|serve-static)$/, 'module.exports = {};');
-  // The real module captures a stack trace to find its caller, which is slow.
-  replace(
-    /^depd$/,
-    'module.exports = () => Object.assign(() => {}, { function: (call) => call, property: () => {} });',
-  );
-  // LMDB would use this module to encode values, but the store passes only raw bytes.
-  replace(/^msgpackr$/, 'export const Encoder = undefined;');
-  // LMDB's native binary stays in the installed package, so resolve it from there.
+/** Makes LMDB's bundled JavaScript find its native binary, which stays in the installed package. */
+function locateLmdb(build: PluginBuild): void {
   build.onLoad({ filter: /[\\/]lmdb[\\/][\w-]+\.js$/ }, async ({ path }) => {
     const text = await readFile(path, 'utf8');
     return { contents: text.replaceAll('import.meta.url', "__urlOf(__require.resolve('lmdb'))") };
-  });
-}
-
-/** Loads rarely used Node.js modules on first use instead of at startup. */
-function loadLate(build: PluginBuild): void {
-  build.onResolve({ filter: /^(?:node:)?(?:assert|child_process|dns|https|tls)$/ }, ({ path }) => ({
-    path: path.replace('node:', ''),
-    namespace: 'late',
-  }));
-  build.onLoad({ filter: /./, namespace: 'late' }, ({ path }) => {
-    const names = Object.keys(createRequire(import.meta.url)(path) as object);
-    return {
-      contents: `
-        const load = () => __require('${path}');
-        module.exports = (...args) => load()(...args);
-        for (const name of ${JSON.stringify(names)}) {
-          Object.defineProperty(module.exports, name, { enumerable: true, get: () => load()[name] });
-        }`,
-    };
   });
 }
 

@@ -11,7 +11,7 @@ import { crc32 } from 'node:zlib';
 const CHECKSUM_BYTES = 8;
 
 /**
- * Maximum number of cache files, each about 2 MB. Four are enough for both sets of V8 flags in `package.json`, no
+ * Maximum number of cache files, each about 4 MB. Four are enough for both sets of V8 flags in `package.json`, no
  * flags, and one set of the user's own.
  */
 const CACHE_FILES_MAX = 4;
@@ -29,7 +29,8 @@ type Run = (exports: object, require: NodeJS.Require, module: object, ...place: 
 export class CompiledProgram {
   readonly exports: object;
   readonly #script: Script;
-  readonly #source: Buffer;
+  /** Covers the engine and the source, whose bytes would otherwise have to stay in memory. */
+  readonly #sourceChecksum: number;
   readonly #path: string;
   /** Path of the cache file for this V8 version and set of flags. */
   readonly #file: string;
@@ -40,11 +41,12 @@ export class CompiledProgram {
    * several times faster than UTF-8.
    */
   constructor(path: string) {
-    this.#source = readFileSync(path);
+    const bytes = readFileSync(path);
+    this.#sourceChecksum = crc32(bytes, crc32(`${process.version} ${process.arch} ${this.#tag}`));
     this.#path = path;
     this.#file = `${path}.${this.#tag}.compiled`;
     // Keep the wrapper on the first line so that stack traces have correct line numbers.
-    const source = this.#source.toString('latin1');
+    const source = bytes.toString('latin1');
     const text = `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
     const cachedData = this.#read();
     this.#script = new Script(text, {
@@ -113,9 +115,8 @@ export class CompiledProgram {
   }
 
   #checksumOf(compiled: Buffer): Buffer {
-    const engine = `${process.version} ${process.arch} ${cachedDataVersionTag()}`;
     const checksum = Buffer.alloc(CHECKSUM_BYTES);
-    checksum.writeUInt32LE(crc32(compiled, crc32(this.#source, crc32(engine))));
+    checksum.writeUInt32LE(crc32(compiled, this.#sourceChecksum));
     return checksum;
   }
 }
