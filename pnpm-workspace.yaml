@@ -8,8 +8,10 @@ packages:
 # Dependencies of published libraries use ranges. The lockfile pins them for this repository.
 catalogMode: strict
 catalog:
+  '@aws-sdk/client-s3': 3.1193.0
   '@aws-sdk/client-sns': 3.1183.0
   '@aws-sdk/client-sqs': 3.1193.0
+  '@aws-sdk/credential-provider-node': 3.973.2
   '@aws-sdk/xml-builder': ^3.972.45
   '@dbos-inc/dbos-sdk': 5.3.0
   '@exodus/bytes': 1.16.0
@@ -24,15 +26,15 @@ catalog:
   '@opentelemetry/instrumentation-http': 0.223.3
   '@opentelemetry/sdk-trace-node': 2.12.2
   '@seriousme/openapi-schema-validator': 2.11.0
+  '@smithy/core': 3.44.0
+  '@smithy/node-http-handler': 4.14.2
   '@smithy/signature-v4': 5.7.6
   '@swc/core': 1.16.22
-  '@types/aws4': 1.11.6
   '@types/cors': 2.8.19
   '@types/express': 5.0.6
   '@types/pg': 8.23.1
   ajv: 8.20.0
   ajv-formats: 3.0.1
-  aws4: 1.13.2
   axe-core: 4.14.1
   bullmq: 6.9.0
   commander: 14.0.3

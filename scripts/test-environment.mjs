@@ -2,10 +2,20 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { Server, Socket } from 'node:net';
-import { getPriority, setPriority } from 'node:os';
+import { devNull, getPriority, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import vm from 'node:vm';
 import { TestEnvironment as NodeEnvironment } from 'jest-environment-node';
+
+// An AWS SDK, in a test or in its child processes, must never find the developer's account or reach Amazon.
+for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
+Object.assign(process.env, {
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_CONFIG_FILE: devNull,
+  AWS_SHARED_CREDENTIALS_FILE: devNull,
+  AWS_REGION: 'us-east-1',
+  AWS_ENDPOINT_URL: 'http://127.0.0.1:1',
+});
 
 /**
  * Collects the objects on which a method is called.

@@ -1,8 +1,8 @@
-// Loads the S3 client only when a program needs it.
+// Loads the AWS SDK only when a program needs it.
 import { LocationError } from './location.ts';
 import { parseS3Url } from './s3-address.ts';
-import type { S3Options } from './s3-client.ts';
 import type { S3Folder } from './s3-folder.ts';
+import type { S3Options } from './s3-settings.ts';
 
 export async function openS3Folder(url: string, options: S3Options): Promise<S3Folder> {
   const { bucket, key } = parseS3Url(url);

@@ -1,7 +1,22 @@
+import { createHash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import {
+  AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  type CompletedPart,
+  CreateMultipartUploadCommand,
+  DeleteObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  UploadPartCommand,
+} from '@aws-sdk/client-s3';
+import { HttpRequest } from '@smithy/core/protocols';
 import { type BackupLocation, LocationError, type StoredFile } from './location.ts';
-import { S3Client, type S3Options, type S3Request } from './s3-client.ts';
+import { S3Bucket } from './s3-bucket.ts';
 import { S3Download } from './s3-download.ts';
-import { type XmlElement, formatPartList, parseRoot, readElements, readText } from './s3-xml.ts';
+import { NOT_S3 } from './s3-results.ts';
+import type { S3Options } from './s3-settings.ts';
+import { slice } from './s3-transport.ts';
 
 /** S3 needs at least 5 MiB in each part but the last, and Cloudflare R2 needs equal sizes. */
 const PART_BYTES = 8 * 2 ** 20;
@@ -10,131 +25,142 @@ const PARTS_MAX = 10_000;
 /** A failed upload gets only a brief cleanup, because its program may be shutting down. */
 const ABORT_MS_MAX = 1000;
 
-const NOT_S3 = 'the response is not that of an S3 store. Check AWS_ENDPOINT_URL';
+const UPLOADING = 'upload a backup';
 
-/**
- * How to tell a result from the page of a proxy. Amazon's clients ignore the name of the root, and
- * some stores use another, so one of the children is enough.
- */
-interface ResultShape {
-  readonly root: string;
-  readonly children: readonly string[];
+interface Upload {
+  readonly Bucket: string;
+  readonly Key: string;
+  readonly UploadId: string;
 }
-
-const RESULTS = {
-  objects: { root: 'ListBucket', children: ['Contents', 'IsTruncated', 'KeyCount', 'Name'] },
-  uploads: { root: 'ListMultipartUploads', children: ['Upload', 'IsTruncated', 'Bucket'] },
-  started: { root: 'InitiateMultipartUpload', children: ['UploadId'] },
-  completed: { root: 'CompleteMultipartUpload', children: ['ETag', 'Key', 'Location', 'Bucket'] },
-} satisfies Record<string, ResultShape>;
 
 /** The objects directly below one prefix of a bucket. */
 export class S3Folder implements BackupLocation {
-  readonly #client: S3Client;
+  readonly #bucket: S3Bucket;
   readonly #prefix: string;
 
   /** `prefix` is empty, or ends with a slash. */
   constructor(bucket: string, prefix: string, options: S3Options) {
-    this.#client = new S3Client(bucket, options);
+    this.#bucket = new S3Bucket(bucket, options);
     this.#prefix = prefix;
   }
 
   async list(start: string): Promise<StoredFile[]> {
+    const purpose = 'list the backups';
     const files: StoredFile[] = [];
-    const filter = { 'list-type': '2', delimiter: '/', prefix: this.#prefix + start };
-    for (let token = ''; ;) {
-      const query = token === '' ? filter : { ...filter, 'continuation-token': token };
-      const request = { method: 'GET', purpose: 'list the backups', query } as const;
-      const page = await this.#callForXml(request, RESULTS.objects);
-      for (const object of readElements(page, 'Contents')) {
-        files.push({
-          name: readText(object, 'Key').slice(this.#prefix.length),
-          bytes: Number(readText(object, 'Size')),
-          modifiedAtMs: Date.parse(readText(object, 'LastModified')) || 0,
-        });
+    const filter = { Bucket: this.#bucket.name, Delimiter: '/', Prefix: this.#prefix + start };
+    // The SDK's paginator would take a truncated page without a token for the last one.
+    for (let token: string | undefined; ;) {
+      const command = new ListObjectsV2Command({ ...filter, ContinuationToken: token });
+      const page = await this.#bucket.call(purpose, (client, options) =>
+        client.send(command, options),
+      );
+      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
+        const modifiedAtMs = LastModified?.getTime() ?? 0;
+        files.push({ name: Key.slice(this.#prefix.length), bytes: Size, modifiedAtMs });
       }
       // A page can be short or empty without being the last.
-      if (readText(page, 'IsTruncated').trim().toLowerCase() !== 'true') return files;
-      const next = readText(page, 'NextContinuationToken');
-      if (next === '' || next === token) throw this.#client.createError(request, NOT_S3);
+      if (page.IsTruncated !== true) return files;
+      const next = page.NextContinuationToken;
+      if (!next || next === token) throw this.#bucket.createError(purpose, NOT_S3);
       token = next;
     }
   }
 
   read(name: string): AsyncGenerator<Buffer, void, undefined> {
-    return new S3Download(this.#client, this.#prefix + name).read();
+    return new S3Download(this.#bucket, this.#prefix + name).read();
   }
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    const key = this.#prefix + name;
-    const uploadId = await this.#startUpload(key);
-    const upload = { purpose: 'upload a backup', key };
+    const upload = await this.#startUpload(name);
     try {
-      const etags: string[] = [];
+      const parts: CompletedPart[] = [];
       let bytes = 0;
       for await (const body of cutIntoParts(content)) {
-        if (etags.length === PARTS_MAX)
+        if (parts.length === PARTS_MAX)
           throw new LocationError('A backup in S3 cannot exceed 78 GiB. Save it to a directory.');
-        const query = { partNumber: String(etags.length + 1), uploadId };
-        const { headers } = await this.#client.call({ ...upload, method: 'PUT', query, body });
-        etags.push(headers.etag ?? '');
+        parts.push(await this.#uploadPart(upload, parts.length + 1, body));
         bytes += body.length;
       }
-      const body = Buffer.from(formatPartList(etags));
-      const request = { ...upload, method: 'POST', query: { uploadId }, body } as const;
-      await this.#complete({ ...request, isSlow: true }, { name, bytes });
+      await this.#complete(upload, parts, { name, bytes });
     } catch (error) {
-      await this.#tryAbort(key, uploadId);
+      await this.#tryAbort(upload);
       throw error;
     }
   }
 
   async checkWritable(name: string): Promise<void> {
-    const key = this.#prefix + name;
-    await this.#tryAbort(key, await this.#startUpload(key));
+    await this.#tryAbort(await this.#startUpload(name));
   }
 
   async remove(name: string): Promise<void> {
-    const key = this.#prefix + name;
-    const request = { method: 'DELETE', purpose: 'delete an old backup', key } as const;
-    await this.#client.call(request).catch(ignore('NoSuchKey'));
+    const command = new DeleteObjectCommand(this.#locate(name));
+    await this.#bucket
+      .call('delete an old backup', (client, options) => client.send(command, options))
+      .catch(ignore('NoSuchKey'));
   }
 
   /** Handles one page of 1,000 uploads. A later call finds the rest. */
   async removeUnfinished(isSelected: (name: string) => boolean): Promise<void> {
-    const query = { uploads: '', prefix: this.#prefix };
-    const request = { method: 'GET', purpose: 'list unfinished uploads', query } as const;
+    const Bucket = this.#bucket.name;
+    const command = new ListMultipartUploadsCommand({ Bucket, Prefix: this.#prefix });
     // rclone responds with an error until the bucket has had an upload.
-    const page = await this.#callForXml(request, RESULTS.uploads).catch(ignore('NoSuchUpload'));
-    for (const upload of readElements(page ?? {}, 'Upload')) {
-      const key = readText(upload, 'Key');
-      const uploadId = readText(upload, 'UploadId');
+    const page = await this.#bucket
+      .call('list unfinished uploads', (client, options) => client.send(command, options))
+      .catch(ignore('NoSuchUpload'));
+    for (const { Key = '', UploadId } of page?.Uploads ?? []) {
       // Some stores ignore the prefix. Without an ID, the request would delete a complete backup.
-      if (!key.startsWith(this.#prefix) || uploadId === '') continue;
-      if (isSelected(key.slice(this.#prefix.length)))
-        await this.#client.call(toAbortRequest(key, uploadId)).catch(ignore('NoSuchUpload'));
+      if (!Key.startsWith(this.#prefix) || !UploadId) continue;
+      if (isSelected(Key.slice(this.#prefix.length)))
+        await this.#abort({ Bucket, Key, UploadId }).catch(ignore('NoSuchUpload'));
     }
   }
 
-  async #startUpload(key: string): Promise<string> {
-    const query = { uploads: '' };
-    const request = { method: 'POST', purpose: 'create a backup', key, query } as const;
-    const started = await this.#callForXml(request, RESULTS.started);
-    const uploadId = readText(started, 'UploadId');
-    if (uploadId === '') throw this.#client.createError(request, NOT_S3);
-    return uploadId;
+  #locate(name: string): Omit<Upload, 'UploadId'> {
+    return { Bucket: this.#bucket.name, Key: this.#prefix + name };
   }
 
-  async #complete(request: S3Request, file: Pick<StoredFile, 'name' | 'bytes'>): Promise<void> {
+  async #startUpload(name: string): Promise<Upload> {
+    const purpose = 'create a backup';
+    const command = new CreateMultipartUploadCommand(this.#locate(name));
+    const { UploadId } = await this.#bucket.call(purpose, (client, options) =>
+      client.send(command, options),
+    );
+    if (!UploadId) throw this.#bucket.createError(purpose, NOT_S3);
+    return { ...this.#locate(name), UploadId };
+  }
+
+  async #uploadPart(upload: Upload, PartNumber: number, Body: Buffer): Promise<CompletedPart> {
+    const checksums = await computeChecksums(Body);
+    const command = new UploadPartCommand({ ...upload, PartNumber, Body });
+    command.middlewareStack.add(
+      (next) => (args) => {
+        if (HttpRequest.isInstance(args.request)) Object.assign(args.request.headers, checksums);
+        return next(args);
+      },
+      { step: 'build' },
+    );
+    const { ETag = '' } = await this.#bucket.call(UPLOADING, (client, options) =>
+      client.send(command, options),
+    );
+    return { PartNumber, ETag };
+  }
+
+  async #complete(
+    upload: Upload,
+    Parts: CompletedPart[],
+    file: Pick<StoredFile, 'name' | 'bytes'>,
+  ): Promise<void> {
+    const command = new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } });
     let attempts = 0;
-    try {
-      await this.#client.retry(request, async (attempt) => {
+    command.middlewareStack.add(
+      (next) => (args) => {
         attempts += 1;
-        const { text } = await this.#client.callOnce(attempt);
-        if (parseResult(text, RESULTS.completed) !== undefined) return;
-        const detail = 'the store did not confirm that the upload is complete';
-        throw this.#client.createError(request, detail, { isTransient: true });
-      });
+        return next(args);
+      },
+      { step: 'deserialize' },
+    );
+    try {
+      await this.#bucket.call(UPLOADING, (client, options) => client.send(command, options));
     } catch (error) {
       // An attempt whose response was lost may have completed the upload, which then is gone.
       if (attempts === 1 || !hasCode(error, 'NoSuchUpload')) throw error;
@@ -143,23 +169,18 @@ export class S3Folder implements BackupLocation {
     }
   }
 
-  async #tryAbort(key: string, uploadId: string): Promise<void> {
-    const signal = AbortSignal.timeout(ABORT_MS_MAX);
-    await this.#client.call({ ...toAbortRequest(key, uploadId), signal }).catch(() => undefined);
+  async #abort(upload: Upload, signal?: AbortSignal): Promise<void> {
+    const command = new AbortMultipartUploadCommand(upload);
+    await this.#bucket.call(
+      'discard an unfinished upload',
+      (client, options) => client.send(command, options),
+      signal,
+    );
   }
 
-  async #callForXml(request: S3Request, shape: ResultShape): Promise<XmlElement> {
-    const root = parseResult((await this.#client.call(request)).text, shape);
-    if (root === undefined) throw this.#client.createError(request, NOT_S3);
-    return root;
+  async #tryAbort(upload: Upload): Promise<void> {
+    await this.#abort(upload, AbortSignal.timeout(ABORT_MS_MAX)).catch(() => undefined);
   }
-}
-
-function parseResult(text: string, shape: ResultShape): XmlElement | undefined {
-  const root = parseRoot(text);
-  if (root === undefined) return undefined;
-  const hasChild = shape.children.some((name) => name in root.element);
-  return hasChild || root.name.startsWith(shape.root) ? root.element : undefined;
 }
 
 const hasCode = (error: unknown, code: string): boolean =>
@@ -173,12 +194,20 @@ const ignore =
     return undefined;
   };
 
-const toAbortRequest = (key: string, uploadId: string): S3Request => ({
-  method: 'DELETE',
-  purpose: 'discard an unfinished upload',
-  key,
-  query: { uploadId },
-});
+/**
+ * Returns the headers with which the store verifies a part. The SDK would block the event loop to
+ * hash it. Buckets with Object Lock require a checksum, and MD5 is the one that all stores support.
+ */
+async function computeChecksums(body: Buffer): Promise<Record<string, string>> {
+  const md5 = createHash('md5');
+  const sha256 = createHash('sha256');
+  for (const bytes of slice(body)) {
+    md5.update(bytes);
+    sha256.update(bytes);
+    await setImmediate();
+  }
+  return { 'content-md5': md5.digest('base64'), 'x-amz-content-sha256': sha256.digest('hex') };
+}
 
 /** Yields every part in the same buffer, so a part is valid only until the next one is requested. */
 async function* cutIntoParts(

@@ -1,6 +1,10 @@
+import { ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { describe, expect, it } from '@jest/globals';
+import { getEndpointFromInstructions } from '@smithy/core/endpoints';
 import { formatBackupName, parseBackupName } from '../src/backup-names.ts';
-import { parseS3Url, resolveBucket } from '../src/s3-address.ts';
+import { parseS3Url } from '../src/s3-address.ts';
+import { createClient } from '../src/s3-settings.ts';
+import { toOptions } from './support/folders.ts';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret\n' };
 
@@ -26,18 +30,23 @@ describe('the name of an automatic backup', () => {
 describe('the address of a bucket', () => {
   const custom = { AWS_ENDPOINT_URL: 'https://store.example/' };
 
+  // The SDK's rules are a pure function, so this test sends no request.
   it.each([
-    ['jobs', {}, 'https://jobs.s3.us-east-1.amazonaws.com'],
+    ['jobs', {}, 'https://jobs.s3.us-east-1.amazonaws.com/'],
     ['my.jobs', { AWS_DEFAULT_REGION: 'eu-west-1' }, 'https://s3.eu-west-1.amazonaws.com/my.jobs'],
-    ['jobs', { AWS_REGION: 'cn-north-1' }, 'https://jobs.s3.cn-north-1.amazonaws.com.cn'],
+    ['jobs', { AWS_REGION: 'cn-north-1' }, 'https://jobs.s3.cn-north-1.amazonaws.com.cn/'],
+    ['jobs', { AWS_REGION: 'eusc-de-east-1' }, 'https://jobs.s3.eusc-de-east-1.amazonaws.eu/'],
     ['jobs', custom, 'https://store.example/jobs'],
-    ['jobs', { ...custom, AWS_S3_FORCE_PATH_STYLE: 'false' }, 'https://jobs.store.example'],
+    ['jobs', { ...custom, AWS_S3_FORCE_PATH_STYLE: 'false' }, 'https://jobs.store.example/'],
     ['jobs', { ...custom, AWS_ENDPOINT_URL_S3: 'http://[::1]:9/s3' }, 'http://[::1]:9/s3/jobs'],
-  ])('%s with %j is %s', (bucket, variables, url) => {
-    expect(resolveBucket(bucket, { ...KEYS, ...variables })).toMatchObject({
-      url,
-      credentials: { secretAccessKey: 'secret' },
+  ])('%s with %j is %s', async (Bucket, variables, url) => {
+    const { config } = createClient(toOptions({ ...KEYS, ...variables }));
+    config.serviceConfiguredEndpoint = () => Promise.resolve(undefined);
+    const endpoint = await getEndpointFromInstructions({ Bucket }, ListObjectsV2Command, {
+      ...config,
     });
+    expect(endpoint.url.href).toBe(url);
+    expect(await config.credentials()).toMatchObject({ secretAccessKey: 'secret' });
   });
 
   it.each([
@@ -46,7 +55,7 @@ describe('the address of a bucket', () => {
     ['AWS_ENDPOINT_URL', 'store.example:9000'],
     ['AWS_ENDPOINT_URL', 'https://id:secret@store.example'],
   ])('is refused with %s=%s', (name, value) => {
-    expect(() => resolveBucket('jobs', { ...KEYS, [name]: value })).toThrow(name);
+    expect(() => createClient(toOptions({ ...KEYS, [name]: value }))).toThrow(name);
   });
 
   it.each(['s3://', 's3://id:secret@jobs/a', 's3://jobs/../other', 's3://jobs//a'])(

@@ -126,6 +126,31 @@ describe('the responses of other stores', () => {
   });
 });
 
+describe('a failure that can pass', () => {
+  it.each(['ThrottlingException', 'RequestLimitExceeded', 'RequestTimeout'])(
+    'is retried after status 400 with %s',
+    async (code) => {
+      using store = await open({ list: inTurn(reply(toError(code), 400), reply(toListing(7))) });
+      expect(await store.folder.list('')).toHaveLength(1);
+    },
+  );
+
+  it("includes a clock that differs from the store's", async () => {
+    const storeTime = new Date(Date.now() + 20 * 60_000);
+    const list: Handler = (request, response) => {
+      const signed = String(request.headers['x-amz-date']).replace(
+        /(....)(..)(..T..)(..)/,
+        '$1-$2-$3:$4:',
+      );
+      const isSkewed = Math.abs(Date.parse(signed) - storeTime.getTime()) > 15 * 60_000;
+      const refuse = reply(toError('RequestTimeTooSkewed'), 403, { date: storeTime.toUTCString() });
+      (isSkewed ? refuse : reply(toListing(7)))(request, response);
+    };
+    using store = await open({ list });
+    expect(await store.folder.list('')).toHaveLength(1);
+  });
+});
+
 describe('completing an upload', () => {
   const stallMs = 1000;
   /** Takes longer than any other request may. */
@@ -155,6 +180,8 @@ describe('completing an upload', () => {
 
   it.each([
     [' <Error xmlns="urn:s3"><Code>InternalError</Code><Key>a</Key></Error>', 'InternalError'],
+    ['<Error><Code>InternalError</Code><Key>a</Key></Error>\n<!-- host 7 -->', 'InternalError'],
+    ['<html><body>Welcome<br></body></html>', 'did not confirm'],
     ['  ', 'did not confirm'],
     ['<html><body>Welcome</body></html>', 'did not confirm'],
   ])('fails with status 200 and %j', async (text, reason) => {

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { devNull } from 'node:os';
 import { buffer } from 'node:stream/consumers';
 import { freePorts } from './free-ports.ts';
 import { type KeyName, PROGRAMS, type S3Store, hasS3Store, toKeys } from './s3-stores.ts';
@@ -46,6 +47,8 @@ export class S3Server implements AsyncDisposable {
       AWS_ENDPOINT_URL_S3: '',
       AWS_S3_FORCE_PATH_STYLE: '',
       AWS_EC2_METADATA_DISABLED: 'true',
+      AWS_CONFIG_FILE: devNull,
+      AWS_SHARED_CREDENTIALS_FILE: devNull,
     };
   }
 

@@ -230,7 +230,7 @@ describe('the packed files', () => {
     using folder = new TempFolder();
     const parts = join(unpack('rrmq', folder), 'node_modules');
     const expected = {
-      'rrmq-node': ['croner', 'express', 'helmet', 'lmdb', 'pino'],
+      'rrmq-node': ['@aws-sdk/client-s3', 'croner', 'express', 'helmet', 'lmdb', 'pino'],
       '@rrmq/cli': ['commander', 'got', 'picocolors', 'yaml'],
       '@rrmq/client': ['eventsource-parser', 'got', 'zod'],
     };
@@ -239,8 +239,7 @@ describe('the packed files', () => {
       const [notices, bundled] = [listNotices(dist), findBundled(dist)];
       expect(bundled).not.toEqual([]);
       expect(notices).toEqual(expect.arrayContaining([...libraries, ...bundled]));
-      for (const unused of ['body-parser', 'depd', 'msgpackr'])
-        expect(notices).not.toContain(unused);
+      expect(notices).not.toContain('@aws-sdk/client-sqs');
     }
     const dashboard = listNotices(join(parts, 'rrmq-node/dist/ui'));
     expect(dashboard).toEqual(['eventsource-parser', 'preact', 'uplot']);

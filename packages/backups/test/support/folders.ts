@@ -23,6 +23,7 @@ export async function openScripted(
   const environment = {
     AWS_ACCESS_KEY_ID: 'writer-key-id',
     AWS_SECRET_ACCESS_KEY: 'secret',
+    AWS_REGION: 'us-east-1',
     AWS_ENDPOINT_URL: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
   };
   const openFolder = (prefix: string) =>

@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { S3Server, breakDownloads } from '@rrmq/test-support/s3-server';
 import type { S3Store } from '@rrmq/test-support/s3-stores';
 import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { type S3Options, openS3Folder } from '../../src/index.ts';
-import { S3Client } from '../../src/s3-client.ts';
+import { createClient } from '../../src/s3-settings.ts';
 import { MIB, small, toOptions } from './folders.ts';
 
 /** Defines the tests that every real store must pass. */
@@ -64,9 +65,9 @@ export function defineStoreTests(store: S3Store): void {
 
   it('lists more than one page, without its neighbors and subfolders', async () => {
     const names = Array.from({ length: 1005 }, (_, index) => String(1000 + index));
-    const client = new S3Client('backups', toOptions(s3.env()));
+    const client = createClient(toOptions(s3.env()));
     for (const key of [...names.map((name) => `many/${name}`), 'many/sub/a', 'many-more/a'])
-      await client.call({ method: 'PUT', purpose: 'store a file', key, body: Buffer.from('a') });
+      await client.send(new PutObjectCommand({ Bucket: 'backups', Key: key, Body: 'a' }));
     const listed = await (await open('backups/many')).list('');
     expect(listed.map(({ name }) => name)).toEqual(names);
   });

@@ -59,8 +59,8 @@ Lists the files that end in .backup, oldest first. An automatic backup has a
 history, which changes when a server starts empty or is recovered. After a lost
 disk, the newest backup can therefore be that of an empty replacement.
 
-S3 uses AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, for other
-stores than Amazon's, AWS_ENDPOINT_URL.
+S3 uses the AWS SDK's settings: an access key, a profile or a role, AWS_REGION
+and, for other stores than Amazon's, AWS_ENDPOINT_URL.
 
 Examples:
   $ rrmq backup list /mnt/backups
@@ -73,7 +73,10 @@ Examples:
       const backups = await listBackups(io, location);
       if (output.isInteractive) await output.text(backups.map(formatForTerminal).join(''));
       else await output.records(backups, listColumns);
-      if (backups.length === 0) await output.note('The location has no backups.');
+      if (backups.length === 0)
+        await output.note(
+          'The location has no backups. Only files that end in .backup are listed.',
+        );
     });
 }
 

@@ -157,8 +157,12 @@ function explainS3Error({ stop }: Io, error: unknown): unknown {
   if (stop.aborted)
     return new Failure('The command was interrupted.', 'Run it again.', exitCodes.interrupted);
   if (!(error instanceof LocationError)) return error;
+  if (error.code === 'InvalidObjectState') {
+    const hint = 'The object is archived, for example in Glacier. Have the store restore it first.';
+    return new Failure(error.message, hint);
+  }
   const hint = error.isTransient
     ? 'Check that the store at AWS_ENDPOINT_URL is reachable, and run the command again.'
-    : 'Check the URL, the AWS_* environment variables and the permissions of the key.';
+    : 'Check the URL, the AWS_* environment variables and the permissions of the key or role.';
   return new Failure(error.message, hint);
 }
