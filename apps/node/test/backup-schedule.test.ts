@@ -212,6 +212,23 @@ describe('a backup directory', () => {
     await expect(site.location.list('')).rejects.toThrow('ENOTDIR');
   });
 
+  it('is written after an upgrade has removed Node.js, or else advises a restart', async () => {
+    using folder = new TempFolder();
+    const { execPath, platform } = process;
+    const pretend = (name: string, value: string) =>
+      Object.defineProperty(process, name, { value });
+    using _ = {
+      [Symbol.dispose]: () => [pretend('execPath', execPath), pretend('platform', platform)],
+    };
+    pretend('execPath', folder.file('removed'));
+    using first = new FileProcess();
+    const names = await first.call('readdir', folder.path).catch(() => undefined);
+    expect(names).toEqual(platform === 'linux' ? [] : undefined);
+    pretend('platform', 'darwin');
+    using files = new FileProcess();
+    await expect(files.call('readdir', folder.path)).rejects.toThrow('Restart the server');
+  });
+
   it('is given up if a call to it blocks', async () => {
     using folder = new TempFolder();
     using files = new FileProcess(500);

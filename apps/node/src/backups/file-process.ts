@@ -2,7 +2,9 @@
 // that syncs the log, and Node.js would wait for that thread before it exits.
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { LocationError, STALL_MS } from '@rrmq/backups';
+import { findOwnExecutable } from '../process/own-executable.ts';
 
 /** Source code of the child. It collects each chunk at once, because V8 would keep 64 MiB of them. */
 const PROGRAM = `
@@ -49,14 +51,14 @@ export class FileProcess implements Disposable {
     if (children.size >= CHILDREN_MAX)
       throw new LocationError('The backup directory still blocks the earlier attempts.');
     this.#stallMs = stallMs;
-    this.#child = spawn(process.execPath, ['--expose-gc', '--eval', PROGRAM], {
+    this.#child = spawn(findOwnExecutable(), ['--expose-gc', '--eval', PROGRAM], {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
       serialization: 'advanced',
       windowsHide: true,
       env: { ...process.env, NODE_OPTIONS: '', NODE_EXTRA_CA_CERTS: '' },
     });
-    this.#child.on('error', (error) => this.#ending.abort(error));
-    this.#child.on('exit', () => this.#end('the process that writes the backup has exited'));
+    this.#child.on('error', ({ message }) => this.#lose(`has failed (${message})`));
+    this.#child.on('exit', () => this.#lose('has exited'));
     this.#child.on('exit', () => children.delete(this.#child));
     if (this.#child.pid !== undefined) children.add(this.#child);
     process.on('exit', this.#kill);
@@ -89,6 +91,14 @@ export class FileProcess implements Disposable {
   [Symbol.dispose](): void {
     process.off('exit', this.#kill);
     this.#kill();
+  }
+
+  #lose(how: string): void {
+    const reason = `the process that writes the backup ${how}`;
+    if (existsSync(process.execPath)) return this.#end(reason);
+    // Even on Linux, the binary cannot start without the shared libraries of its installation.
+    const advice = `Restart the server, because ${process.execPath} has been removed`;
+    return this.#end(`${reason}. ${advice}`);
   }
 
   #end(reason: string): void {

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { type LookupAddress, getDefaultResultOrder, lookup as lookUpHere } from 'node:dns';
 import { type LookupFunction, isIP } from 'node:net';
 import { DnsCache, type DnsResult, lookupError } from '@rrmq/contract/system';
+import { findOwnExecutable } from '../process/own-executable.ts';
 
 /** How long a cached result is fresh. A stale result is still used while a new lookup runs in the background. */
 const FRESH_MS = 2_000;
@@ -117,7 +118,7 @@ export class NameResolver {
 
   #start(): ChildProcess {
     const child = spawn(
-      process.execPath,
+      findOwnExecutable(),
       [`--dns-result-order=${getDefaultResultOrder()}`, '--eval', PROGRAM],
       {
         stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
