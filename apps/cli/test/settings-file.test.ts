@@ -24,11 +24,10 @@ it.each([
   ['lines in double quotes', 'A="1\\\n2\nB=3"', '12\nB=3'],
   ['adjacent parts', `A="1"'2'3`, '123'],
   ['a missing closing quote', 'A="1\nB=2', '1\nB=2'],
+  ['"export"', 'A=1\n export\tA=2#3', '2#3'],
+  ['a comment after "export"', 'export A=1 # two', '1'],
+  ['a comment after "export" and quotes', 'export A="1 # 2" # three', '1 # 2'],
   ['Unicode', 'A=\u00a0é😀\u2028', '\u00a0é😀\u2028'],
 ])('reads %s', (_, text, value) => {
   expect([...parseSettings(text)]).toEqual([['A', value]]);
-});
-
-it('does not take the "export" of a shell for an assignment', () => {
-  expect(parseSettings('export A=1').has('A')).toBe(false);
 });

@@ -16,6 +16,7 @@ describe('a time that is typed on Wednesday, January 20 at 15:30', () => {
     ['20T13:30', ['2h', '2h ago', '2  hours ago']],
     ['20T14:30', ['an hour ago']],
     ['03T06:00Z', ['2027-01-03T08:00+02:00', '2027-01-03 06:00:00.000z']],
+    ['03T06:00Z', ['2027-01-03 06:00:00 UTC', '2027-01-03 08:00:00+02', '2027-01-03 01:00 -0500']],
   ])('is %s for %j', (expected, texts) => {
     const times = texts.map((text) => readPastTime(text, NOW)?.at);
     expect(times).toEqual(texts.map(() => new Date(`2027-01-${expected}`)));

@@ -12,7 +12,8 @@ type Clock = readonly [hours: number, minutes: number, seconds: number];
 
 const WEEKDAYS = ['sunday', 'monday', 'tuesday', 'wednesday', 'thursday', 'friday', 'saturday'];
 const CLOCK = /^(\d\d?)(?::([0-5]\d)(?::([0-5]\d))?)?(?: ?([ap])\.?m\.?)?$/;
-const TIMESTAMP = /^(\d{4}-\d\d-\d\d)[t ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:z|[+-]\d\d:?\d\d)?)$/;
+const TIMESTAMP =
+  /^(\d{4}-\d\d-\d\d)[t ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(?: ?(z|utc|[+-]\d\d(?::?\d\d)?))?$/;
 
 function readClock(text: string): Clock | undefined {
   if (text === 'midnight' || text === 'noon') return [text === 'noon' ? 12 : 0, 0, 0];
@@ -40,10 +41,16 @@ function readDay(text: string, now: Date): Date | undefined {
   return isDate ? new Date(`${text}T00:00`) : undefined;
 }
 
+/** Converts the zones that `date`, Git and PostgreSQL print to the notation that `Date` reads. */
+function toOffset(zone: string): string {
+  if (zone === 'z' || zone === 'utc') return 'Z';
+  return /^[+-]\d\d$/.test(zone) ? `${zone}:00` : zone;
+}
+
 /** Parses a timestamp, a day, or a day and a time of day in either order. */
 function readDate(text: string, now: Date): Date | undefined {
-  const [, date = '', time] = TIMESTAMP.exec(text) ?? [];
-  if (time !== undefined) return readDay(date, now) && new Date(`${date}T${time.toUpperCase()}`);
+  const [, date = '', time, zone = ''] = TIMESTAMP.exec(text) ?? [];
+  if (time !== undefined) return readDay(date, now) && new Date(`${date}T${time}${toOffset(zone)}`);
   for (const { index, 0: gap } of text.matchAll(/,? (?:at )?/g)) {
     const [left, right] = [text.slice(0, index), text.slice(index + gap.length)];
     const day = readDay(left, now) ?? readDay(right, now);
