@@ -17,7 +17,14 @@ beforeEach(() => {
   folder = new TempFolder();
 });
 
-afterEach(() => folder[Symbol.dispose]());
+const environment = { ...process.env };
+
+afterEach(() => {
+  folder[Symbol.dispose]();
+  // A settings file changes the variables of the process.
+  for (const name of Object.keys(process.env)) if (!(name in environment)) delete process.env[name];
+  Object.assign(process.env, environment);
+});
 
 const nameBackup = (hoursAgo: number, history = 'abc-1'): string =>
   formatBackupName({ atMs: Date.now() - hoursAgo * HOUR_MS, history, number: 1 });
@@ -56,6 +63,15 @@ describe('a directory', () => {
     write('by-hand.backup');
     const ran = await verify([folder.path, ...flags]);
     expect(ran).toEqual({ code, out: '', err: expect.stringContaining(text) });
+  });
+
+  it('gives the same backup for the time that it has printed', async () => {
+    write('rrmq-2026-03-02T11-00-07.412Z-abc-1-1.backup');
+    const newest = write('rrmq-2026-03-02T12-00-07.412Z-abc-1-2.backup');
+    const [, time = ''] = /saved at (.+) \(/.exec((await verify([folder.path])).err) ?? [];
+    expectChoice(await verify([folder.path, '--since', time, '--until', time]), newest);
+    const before = await verify([folder.path, '--until', '2026-03-02T12:00:07.411Z']);
+    expect(before.err).toContain('-1.backup, saved at');
   });
 
   it('does not let a backup with a future date pass a drill', async () => {
@@ -161,5 +177,23 @@ describeStores('an S3 URL', S3_STORES, (store) => {
     const settings = write('rrmq.env', lines.map(([key, value]) => `${key}='${value}'\n`).join(''));
     const shell = { AWS_ENDPOINT_URL_S3: 'not a URL', AWS_SESSION_TOKEN: 'expired' };
     expectChoice(await verify(['--settings-file', settings], shell), file);
+  });
+
+  it("takes a profile from the settings file, and prefers it to the shell's key", async () => {
+    const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, ...variables } = s3.env();
+    const profiles = write(
+      'profiles',
+      `[jobs]\naws_access_key_id=${id}\naws_secret_access_key=${secret}\n`,
+    );
+    const own = {
+      AWS_PROFILE: 'jobs',
+      AWS_SHARED_CREDENTIALS_FILE: profiles,
+      RRMQ_BACKUP_TO: 's3://backups/site/rrmq',
+    };
+    const lines = Object.entries({ ...variables, ...own }).map(
+      ([key, value]) => `export ${key}='${value}'\n`,
+    );
+    const shell = { AWS_ACCESS_KEY_ID: 'of-the-user', AWS_SECRET_ACCESS_KEY: 'wrong' };
+    expectChoice(await verify(['--settings-file', write('rrmq.env', lines.join(''))], shell), file);
   });
 });

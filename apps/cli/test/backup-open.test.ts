@@ -139,6 +139,65 @@ describe('the temporary server', () => {
     expect(readdirSync(scratch)).toEqual([]);
   });
 
+  it('shows the jobs as they were saved, and applies the present time before it delivers any', async () => {
+    const saved = folder.file('aged.backup');
+    const lifeMs = 3_600_000;
+    await using real = await RealNodes.start();
+    await real.client.topics.create('aged', {
+      retention: { completedMs: lifeMs },
+      deadRetention: { maxAgeMs: lifeMs },
+      onExpiry: 'discard',
+    });
+    const original = real.client.topic('aged');
+    await original.publishMany([{ body: 'completed' }, { body: 'dead' }, { body: 'redriven' }]);
+    const [completed, ...dead] = await original.receive({ max: 3 });
+    await Promise.all([completed?.ack(), ...dead.map((job) => job.reject('declined'))]);
+    await original.publish('expired', { ttlMs: lifeMs });
+    await original.publish('delayed', { delayMs: lifeMs });
+    await real.run(['backup', 'save', saved]);
+    // The command and its server run two hours later.
+    writeFileSync(
+      folder.file('later.cjs'),
+      `const { now } = Date; Date.now = () => now() + ${2 * lifeMs};`,
+    );
+
+    await using cli = start(['open', saved], { NODE_OPTIONS: '--require ./later.cjs' });
+    const { url, token } = await readAddress(cli);
+    const run = (...args: string[]) => production.run(args, { url, env: { RRMQ_TOKEN: token } });
+    expect(await run('dead', 'redrive', 'aged', '--search', 'redriven')).toMatchObject({
+      code: 0,
+    });
+    expect((await run('peek', 'aged', '--state', 'completed')).out).toContain('completed');
+    const { out } = await run('peek', 'aged', '--state', 'all', '-o', 'jsonl');
+    for (const body of ['dead', 'redriven', 'expired', 'delayed'])
+      expect(out).toContain(`"body":"${body}"`);
+
+    await using client = connect(url, { token });
+    const bodies: unknown[] = [];
+    await using _ = client.topic('aged').consume((job) => void bodies.push(job.body));
+    await client.backup.resume();
+    await until('the jobs run', () => bodies.length >= 2);
+    expect(new Set(bodies)).toEqual(new Set(['redriven', 'delayed']));
+    cli.signal('SIGTERM');
+    await cli.exited;
+  });
+
+  it.each([[['open', '--', 'true']], [['missing', 'orders']], [['verify']]])(
+    'ignores what a preloaded module prints during %j',
+    async (args) => {
+      writeFileSync(
+        folder.file('agent.cjs'),
+        String.raw`process.stdout.write('{"url":1}\nstarted');`,
+      );
+      writeFileSync(
+        folder.file('rrmq-2026-01-01T00-00-00.000Z-abc-1-1.backup'),
+        readFileSync(backup),
+      );
+      await using cli = start(args, { NODE_OPTIONS: '--require ./agent.cjs', RRMQ_BACKUP_TO: '.' });
+      expect((await cli.exited).code).toBe(0);
+    },
+  );
+
   it('shows its progress on a terminal', async () => {
     const ran = await production.run(['backup', 'open', backup, '--', 'true'], {
       isTerminal: true,
@@ -174,6 +233,13 @@ describe('a command', () => {
     await using cli = start(['open', backup, '--', ...command]);
     expect((await cli.exited).code).toBe(code);
     expect(readdirSync(scratch)).toEqual([]);
+  });
+
+  it('reaches the server without a proxy', async () => {
+    const env = { HTTP_PROXY: 'http://127.0.0.1:1', no_proxy: 'internal' };
+    await using cli = start(['open', backup, '--', 'sh', '-c', 'echo $no_proxy $NO_PROXY'], env);
+    await cli.exited;
+    expect(cli.stdout).toBe('internal,127.0.0.1 internal,127.0.0.1\n');
   });
 
   it('is not taken for the backup, and must follow "--"', async () => {
@@ -271,6 +337,19 @@ describe('a command', () => {
       killGroup(cli);
       await writer.close();
       await until('everything is gone', isClean);
+    });
+
+    it.each(['SIGTERM', 'SIGHUP'])('is gone when its child gets %s', async (signal) => {
+      const { cli, writer } = await startStalled();
+      // A stopped CLI can neither clean up nor close the child's input.
+      cli.signal('SIGSTOP');
+      try {
+        for (const pid of findProcesses(scratch)) process.kill(pid, signal);
+        await until('the data is gone', () => readdirSync(scratch).length === 0);
+      } finally {
+        killGroup(cli);
+        await writer.close();
+      }
     });
 
     it('is interrupted during the restore', async () => {

@@ -63,39 +63,28 @@ if (!canMount) {
   afterAll(() => folder[Symbol.dispose]());
 
   it.each([
-    ['a temporary directory on a disk', 'disk tmp 800; disk /var/tmp 800; locked work', 'tmp'],
-    ['/var/tmp instead of a tmpfs', 'memory tmp; disk /var/tmp 800; disk work 800', '/var/tmp'],
-    ['the working directory next', 'memory tmp; locked /var/tmp; disk work 800', 'work'],
-    ['a tmpfs if the disks are nearly full', 'memory tmp; disk /var/tmp 380; locked work', 'tmp'],
-    ['a tmpfs if a disk fills on the way', 'memory tmp; disk /var/tmp 395; locked work', 'tmp'],
+    ['/var/tmp', 'disk tmp 800; disk /var/tmp 800; disk work 800', '/var/tmp'],
+    ['TMPDIR on a disk', 'disk tmp 800; disk /var/tmp 800; export TMPDIR=$TMP', 'tmp'],
     ['TMPDIR on a tmpfs', 'memory tmp; disk /var/tmp 800; export TMPDIR=$TMP', 'tmp'],
-    ['TMPDIR on a nearly full disk', 'disk tmp 300; disk /var/tmp 800; export TMPDIR=$TMP', 'tmp'],
   ])('goes to %s', (_, setUp, place) => {
     const ran = run(setUp, 'rrmq backup open "$BACKUP" -- bash --norc -c find_data; find_data');
     expect(ran).toMatchObject({ code: 0, out: `${resolve(folder.path, place)}\n` });
   });
 
-  it('of a trial restore stays off a tmpfs that is too small for it', () => {
-    const setUp = 'mount -t tmpfs -o size=4m tmpfs tmp; disk /var/tmp 800';
-    expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err: '' });
-  });
-
-  it('of a trial restore moves to a tmpfs if the disk fills on the way', () => {
-    const setUp = 'memory tmp; disk /var/tmp 390; locked work';
-    expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err: '' });
-  });
-
   // With 390 MiB, the disk has space to spare only until the restore has begun.
-  it.each([300, 390])('takes the last %i MiB of a disk only to verify a single backup', (mib) => {
-    const setUp = `disk tmp ${mib}; locked /var/tmp; locked work`;
-    expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err: '' });
-    const refused = { code: 1, out: '', err: expect.stringContaining('too little free space') };
-    expect(run(setUp, 'rrmq backup verify "$LOCATION"')).toEqual(refused);
-    expect(run(setUp, 'rrmq backup open "$BACKUP" -- true')).toEqual(refused);
+  it.each([
+    'disk /var/tmp 300; disk tmp 800',
+    'disk /var/tmp 390; disk tmp 800',
+    'disk /var/tmp 800; disk tmp 390; export TMPDIR=$TMP',
+  ])('leaves the reserve free, and goes nowhere else, after "%s"', (setUp) => {
+    const err = expect.stringContaining('too little free space');
+    expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err });
+    expect(run(setUp, 'rrmq backup verify "$LOCATION"')).toEqual({ code: 1, out: '', err });
+    expect(run(setUp, 'rrmq backup open "$BACKUP" -- true')).toEqual({ code: 1, out: '', err });
   });
 
   it('has no place in a read-only container, which only the check of a single backup survives', () => {
-    const setUp = 'locked tmp; locked /var/tmp; locked work';
+    const setUp = 'locked tmp; locked /var/tmp';
     const err = expect.stringContaining('is not writable');
     expect(run(setUp, 'rrmq backup verify "$BACKUP"')).toMatchObject({ code: 0, err });
     expect(run(setUp, 'rrmq backup verify "$LOCATION"')).toEqual({ code: 1, out: '', err });

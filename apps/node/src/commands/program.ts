@@ -77,6 +77,7 @@ function addBackupHelpers(program: Command): void {
     .command('temporary-server <dir>', { hidden: true })
     .option('--reserve-bytes <bytes>')
     .option('--frozen')
+    .option('--stopped-at <ms>')
     .action(async (directory: string, flags: TemporaryFlags) => {
       const { temporaryServerCommand } = await import('./temporary-server.ts');
       await temporaryServerCommand(directory, flags);

@@ -5,7 +5,9 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
+import { formatReport } from '@rrmq/backups';
 import { NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
+import { stopClockUntilResume } from '../backups/stopped-clock.ts';
 import { type RunningNode, startNode } from '../compose.ts';
 import { untilServing } from '../embedded/embedded-node.ts';
 import { readManifest } from '../manifest.ts';
@@ -29,11 +31,13 @@ const POLL_MS = 20;
 export interface TemporaryFlags {
   readonly reserveBytes?: string;
   readonly frozen?: true;
+  /** The Unix time in milliseconds at which the clock stands until receiving is resumed. */
+  readonly stoppedAt?: string;
 }
 
 /**
- * Starts an empty server, prints its URL and token as a line of JSON, and runs until its standard
- * input ends. It prints the reason for any failure.
+ * Starts an empty server, reports its URL and token, and runs until its standard input ends.
+ * It reports the reason for any failure.
  *
  * The last line of the input can name a process, or a process group as a negative number. The
  * server ends it too, because a killed CLI cannot end the command that it has started.
@@ -45,7 +49,7 @@ export async function temporaryServerCommand(
   applyHeapSettings(SMALL_BUDGET_BYTES, []);
   const fail = (error: unknown): never => {
     const { message, exitCode } = explainFailure(error, { directory });
-    standardOutput.write(message);
+    standardOutput.write(formatReport({ kind: 'failed', reason: message }));
     return exitProcess(exitCode);
   };
   process.on('uncaughtException', fail);
@@ -55,7 +59,7 @@ export async function temporaryServerCommand(
     const running = await start(directory, token, flags, fail);
     await untilServing(running);
     const url = `http://${IP}:${running.address.port}`;
-    standardOutput.write(`${JSON.stringify({ url, token })}\n`);
+    standardOutput.write(formatReport({ kind: 'serving', url, token }));
     await endProcess(Number(await readLastLine()));
     await Promise.race([running.stop(), setTimeout(GRACE_MS)]);
   } catch (error) {
@@ -67,7 +71,7 @@ export async function temporaryServerCommand(
 async function start(
   directory: string,
   token: string,
-  { reserveBytes, frozen }: TemporaryFlags,
+  { reserveBytes, frozen, stoppedAt }: TemporaryFlags,
   onFailure: (error: Error) => void,
 ): Promise<RunningNode> {
   const environment = {
@@ -99,6 +103,7 @@ async function start(
       onFailure,
       isDisposable: true,
       overrides: {
+        ...(stoppedAt !== undefined && stopClockUntilResume(Number(stoppedAt))),
         log: { ballastBytes: 0 },
         httpLimits: { farewellMs: 0 },
         // Production runs the schedules, including any that a worker declares here.

@@ -1,3 +1,4 @@
+import { formatReport } from '@rrmq/backups';
 import { BackupDecoder } from '@rrmq/contract';
 import { findRestoreProblem } from '@rrmq/queue/internal';
 import { applyHeapSettings } from '../process/heap-settings.ts';
@@ -9,7 +10,7 @@ import { claimScratchDirectory } from './scratch-directory.ts';
 const BUDGET_BYTES = MEMORY_BYTES.min;
 
 /**
- * Restores the backup on standard input into a scratch directory, for `rrmq backup verify`. Prints
+ * Restores the backup on standard input into a scratch directory, for `rrmq backup verify`. Reports
  * the reason for any failure. Exit code 5 means that a cluster would reject the backup.
  */
 export async function trialRestoreCommand(directory: string): Promise<ExitCode> {
@@ -19,10 +20,11 @@ export async function trialRestoreCommand(directory: string): Promise<ExitCode> 
     const memory = divideMemory(BUDGET_BYTES);
     const problem = await findRestoreProblem(readChunks(process.stdin), directory, memory);
     if (problem === undefined) return ExitCode.done;
-    process.stdout.write(problem);
+    process.stdout.write(formatReport({ kind: 'failed', reason: problem }));
     return ExitCode.corruptLog;
   } catch (error) {
-    process.stdout.write(error instanceof Error ? error.message : String(error));
+    const reason = error instanceof Error ? error.message : String(error);
+    process.stdout.write(formatReport({ kind: 'failed', reason }));
     return ExitCode.failure;
   }
 }

@@ -1,8 +1,10 @@
-/** The clock of an embedded node. It follows real time or is frozen, and it can jump forward. */
+/** The clock of an embedded node or an opened backup. It follows real time or is frozen, and it can jump forward. */
 export class QueueClock {
-  readonly #frozen: { readonly wallMs: number; readonly monotonicMs: number } | undefined;
+  #frozen: { readonly wallMs: number; readonly monotonicMs: number } | undefined;
   readonly #alarms = new Set<() => void>();
   #jumpedMs = 0;
+  /** How far `catchUp` has put the monotonic clock ahead of `performance.now()`. */
+  #leadMs = 0;
 
   constructor(frozenAtMs: number | undefined) {
     // A whole number keeps log time free of rounding errors.
@@ -11,7 +13,7 @@ export class QueueClock {
   }
 
   monotonicMs(): number {
-    return (this.#frozen?.monotonicMs ?? performance.now()) + this.#jumpedMs;
+    return (this.#frozen?.monotonicMs ?? performance.now() + this.#leadMs) + this.#jumpedMs;
   }
 
   wallMs(): number {
@@ -21,6 +23,15 @@ export class QueueClock {
   /** Moves both clocks, so that the node sees elapsed time instead of a correction to the wall clock. */
   jump(ms: number): void {
     this.#jumpedMs += ms;
+    this.wake();
+  }
+
+  /** Jumps to the real time, which must not be earlier, and follows it from then on. */
+  catchUp(): void {
+    const behindMs = Math.max(0, Date.now() - this.wallMs());
+    this.#leadMs = this.monotonicMs() + behindMs - performance.now();
+    this.#frozen = undefined;
+    this.#jumpedMs = 0;
     this.wake();
   }
 

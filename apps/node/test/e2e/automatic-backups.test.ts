@@ -159,8 +159,7 @@ describeStores('backups in S3', S3_STORES, (store) => {
     const env = s3.env(hasReadOnlyKey ? 'reader' : 'writer');
     const backups = await listBackups('s3://backups/by hand/', env);
     expect(backups).toMatchObject([{ file, history: null }]);
-    // A read-only container has no temporary directory.
-    await verifyAll(backups, { ...env, TMPDIR: cluster.folder.file('missing') });
+    await verifyAll(backups, env);
     const restored = await rrmq(empty.urls, ['backup', 'restore', file, '-o', 'json'], s3.env());
     expect(JSON.parse(restored.stdout)).toEqual({
       topics: 1,

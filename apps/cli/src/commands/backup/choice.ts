@@ -29,8 +29,6 @@ export interface ChoiceOptions {
 export interface ChosenBackup extends BackupSource, AsyncDisposable {
   /** Whether the command chose the backup from a location. */
   readonly isFromLocation: boolean;
-  /** Whether the backup can be read more than once, unlike a pipe. */
-  readonly isRereadable: boolean;
   /** Only the name of an automatic backup tells its history. */
   readonly history: string | undefined;
 }
@@ -44,7 +42,7 @@ its newest automatic backup within --since and --until, and says which one.`;
 export const addSettingsFile = (command: RrmqCommand): RrmqCommand =>
   command.option(
     '--settings-file <file>',
-    "Read RRMQ_BACKUP_TO and the AWS_* variables from the server's systemd environment file (default: the environment)",
+    "Read RRMQ_BACKUP_TO and the AWS_* variables from the server's environment file (default: the environment)",
   );
 
 export const addChoiceOptions = (command: RrmqCommand): RrmqCommand =>
@@ -95,7 +93,7 @@ async function fromPath(io: Io, path: string, options: ChoiceOptions): Promise<C
   if (stats?.isDirectory() || (isMissing && hasTimes(options)))
     return fromLocation(io, path, options);
   if (hasTimes(options)) throw notALocation(path);
-  return fromFile(toSource(io, path), stats?.isFile() === true);
+  return fromFile(toSource(io, path));
 }
 
 async function fromS3(io: Io, url: string, options: ChoiceOptions): Promise<ChosenBackup> {
@@ -110,7 +108,7 @@ async function fromS3(io: Io, url: string, options: ChoiceOptions): Promise<Chos
   // Without any backup below the URL, the error of the download says best what is wrong.
   const listed = isObject ? [] : await listBackups(io, url).catch(() => []);
   if (listed.length > 0) return fromLocation(io, url, options, listed);
-  return { ...fromFile({ file: url, open }, true), [Symbol.asyncDispose]: close };
+  return { ...fromFile({ file: url, open }), [Symbol.asyncDispose]: close };
 }
 
 const notALocation = (file: string): Failure =>
@@ -119,11 +117,10 @@ const notALocation = (file: string): Failure =>
     'Pass the directory or the S3 prefix instead, or remove the options.',
   );
 
-function fromFile(source: BackupSource, isRereadable: boolean): ChosenBackup {
+function fromFile(source: BackupSource): ChosenBackup {
   return {
     ...source,
     isFromLocation: false,
-    isRereadable,
     history: parseBackupName(basename(source.file))?.history,
     [Symbol.asyncDispose]: () => Promise.resolve(),
   };
@@ -138,7 +135,7 @@ async function fromLocation(
   const backups = listed ?? (await listBackups(io, location));
   const { file, bytes } = chooseNewest(io, location, backups, options);
   const open = async (): Promise<OpenedBackup> => ({ ...(await openBackup(io, file)), bytes });
-  return { ...fromFile({ file, open }, true), isFromLocation: true };
+  return { ...fromFile({ file, open }), isFromLocation: true };
 }
 
 /** `backups` are sorted oldest first. */
@@ -156,8 +153,8 @@ function chooseNewest(
   }
   const automatic = backups.filter(({ history }) => history !== null);
   // A backup with a future date would pass every drill, even after the backups have stopped.
-  const end = until ?? new Date();
-  const earlier = automatic.filter((backup) => getTime(backup) <= end);
+  const endMs = until === undefined ? Date.now() : includeSecond(until);
+  const earlier = automatic.filter((backup) => getTime(backup).getTime() <= endMs);
   if (until === undefined && earlier.length < automatic.length) {
     const count = formatQuantity(automatic.length - earlier.length, 'backup');
     warn(io, `Ignoring ${count} with a date in the future. Check the clocks of the machines.`);
@@ -177,6 +174,10 @@ function chooseNewest(
   return newest;
 }
 
+/** Commands print the time of a backup without milliseconds, and that time must select it. */
+const includeSecond = (time: Date): number =>
+  time.getTime() + (time.getMilliseconds() === 0 ? 999 : 0);
+
 const getTime = ({ createdAt }: ListedBackup): Date => new Date(createdAt);
 
 function noBackupFits(
@@ -189,7 +190,7 @@ function noBackupFits(
   if (oldest === undefined || newest === undefined) {
     return new Failure(
       `"${location}" has no automatic backup.`,
-      'Check the location and `rrmq problems`. To use a backup that was saved by hand, pass its file.',
+      'Check the location and `rrmq problems`. To use a backup that was saved by hand, pass its file. Decompress a compressed backup first.',
     );
   }
   const from = since === undefined ? '' : ` since ${formatInstant(since)}`;

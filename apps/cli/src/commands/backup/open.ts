@@ -46,6 +46,10 @@ gets none of production's settings. Receiving is paused until you run
 \`rrmq backup resume\` against it, and its schedules never run. Its data is
 removed at the end, so opening the backup again repeats any jobs that ran.
 
+Until you resume, the server's clock stands at the time of the backup, so it
+shows every job that was saved. Resuming moves the clock to the present, and
+removes the jobs whose retention or TTL has ended since.
+
 Examples:
   $ rrmq backup open orders.backup
   $ rrmq backup open --settings-file /etc/rrmq.env -- rrmq topic ls
@@ -69,6 +73,8 @@ async function open(
   words: readonly string[],
   options: ChoiceOptions,
 ): Promise<void> {
+  // The command must not inherit the credentials of a settings file.
+  const env = { ...io.env };
   await using backup = await chooseBackup(io, argument, options);
   const opened = await TemporaryServer.restore(io, backup, { isFrozen: false });
   await using server = opened.server;
@@ -81,9 +87,13 @@ async function open(
   );
   inform(
     io,
+    'Its clock stands at the time of the backup. Resuming moves it to the present, and removes the jobs whose retention or TTL has ended since.',
+  );
+  inform(
+    io,
     'Its data is removed at the end, so opening the backup again repeats any jobs that ran.',
   );
-  if (words.length > 0) return await runCommand(io, server, words);
+  if (words.length > 0) return await runCommand({ ...io, env }, server, words);
   const { url, token } = server;
   const dashboard = `${url}/ui/`;
   if (output.isJson) await output.object({ file: backup.file, url, token, dashboard }, [], []);
@@ -119,7 +129,12 @@ async function runCommand(
   [program = '', ...args]: readonly string[],
 ): Promise<void> {
   const inherited = Object.entries(io.env).filter(([name]) => !CREDENTIAL.test(name));
-  const env = { ...Object.fromEntries(inherited), RRMQ_URL: server.url, RRMQ_TOKEN: server.token };
+  const env = {
+    ...Object.fromEntries(inherited),
+    ...bypassProxy(io, server),
+    RRMQ_URL: server.url,
+    RRMQ_TOKEN: server.token,
+  };
   // Its own process group lets signals reach the command's children, but would take its terminal.
   const hasGroup = !io.isTerminal.stdin && !isWindows();
   const child = spawn(program, args, { env, stdio: 'inherit', detached: hasGroup });
@@ -127,12 +142,23 @@ async function runCommand(
   server.adopt(target);
   using _ = forwardSignals(server, io, target, hasGroup);
   const [code, signal] = (await once(child, 'exit').catch((error: unknown) => {
-    const hint = 'Check the name of the program and the PATH variable.';
+    const hint = isWindows()
+      ? 'Check the name of the program. To run a .bat or .cmd file, such as rrmq.cmd, put `cmd /c` before its name.'
+      : 'Check the name of the program and the PATH variable.';
     throw new Failure(`Cannot run "${program}": ${reasonOf(error)}.`, hint);
   })) as [number, null] | [null, NodeJS.Signals];
   if (!hasGroup) server.adopt(undefined);
   if (!io.stop.aborted) server.throwIfEnded();
   if (code !== 0) throw new CommandFailed(code ?? SIGNAL_EXIT_BASE + constants.signals[signal]);
+}
+
+/** Returns the variables that keep requests to the server, and its token, away from a proxy. */
+function bypassProxy({ env }: Io, { url }: TemporaryServer): Record<string, string> {
+  const hasProxy = Object.keys(env).some((name) => /^(?:http|all)_proxy$/i.test(name));
+  const excluded = env['no_proxy'] || env['NO_PROXY'];
+  if (!hasProxy || excluded === '*') return {};
+  const hosts = [excluded, new URL(url).hostname].filter(Boolean).join(',');
+  return { no_proxy: hosts, NO_PROXY: hosts };
 }
 
 /** Passes signals on to the command, and ends the command if the server ends. */

@@ -1,5 +1,6 @@
 // Reads a backup for the commands that check or restore it.
 import { type BackupSummary, BackupVerifier, RrmqError } from '@rrmq/client';
+import { BackupDecoder } from '@rrmq/contract';
 import { Failure, exitCodes } from '../../failure.ts';
 import { describeError } from '../../hints.ts';
 import { type Io, reasonOf, toBytes } from '../../io.ts';
@@ -45,6 +46,46 @@ export async function* readBackup(
   }
 }
 
+interface StartedBackup extends Disposable {
+  /** The time of the saved state. It is `undefined` if the header is invalid, which a restore reports. */
+  readonly stateAtMs: number | undefined;
+  /** Reads the whole backup. The first call continues the first reading, as a pipe requires. */
+  readonly read: () => AsyncIterable<Uint8Array>;
+}
+
+/** Reads a backup as far as its header. */
+export async function readHeader(io: Io, source: BackupSource): Promise<StartedBackup> {
+  const rest = readBackup(io, source, 'restored');
+  const start: Uint8Array[] = [];
+  const decoder = new BackupDecoder();
+  let stateAtMs: number | undefined;
+  for (let next = await rest.next(); next.done !== true; next = await rest.next()) {
+    start.push(next.value);
+    try {
+      const [part] = decoder.push(next.value);
+      if (part?.kind !== 'header') continue;
+      // The time of the last log entry can be ahead of the real time.
+      stateAtMs = Math.min(part.header.at, Date.parse(part.header.createdAt) || Infinity);
+    } catch {
+      // The restore reports the damage.
+    }
+    break;
+  }
+  let isContinued = false;
+  async function* read(): AsyncGenerator<Uint8Array> {
+    const chunks = isContinued ? readBackup(io, source, 'restored') : rest;
+    isContinued = true;
+    yield* start.splice(0);
+    yield* chunks;
+  }
+  return {
+    stateAtMs,
+    read,
+    // A read from a stalled pipe would keep this call waiting.
+    [Symbol.dispose]: () => void rest.return(undefined).catch(() => undefined),
+  };
+}
+
 /** Verifies the checksums of a backup, and passes its bytes to `onBytes`. */
 export async function verifyChecksums(
   io: Io,
@@ -69,7 +110,7 @@ const nameBackup = (file: string): string => inputName(file === STREAM ? undefin
 export const invalidBackup = (file: string, why: string): Failure =>
   new Failure(
     `Verification of ${nameBackup(file)} failed. ${why}`,
-    'Use another backup, or create a new one with `rrmq backup save`.',
+    'If the file is compressed, decompress it first. Otherwise, use another backup, or create a new one with `rrmq backup save`.',
   );
 
 export const interrupted = (): Failure =>

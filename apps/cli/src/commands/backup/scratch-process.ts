@@ -1,12 +1,16 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
+import { type ScratchReport, parseReport } from '@rrmq/backups';
 import { reasonOf } from '../../io.ts';
 import { nodeProgram } from '../local/dev.ts';
-import type { ScratchDirectory } from './scratch-directories.ts';
+import type { ScratchDirectory } from './scratch-directory.ts';
 
 const OOM_SCORE_ADJ_MAX = 1000;
+
+export type ServerAddress = Extract<ScratchReport, { kind: 'serving' }>;
 
 export interface ScratchExit {
   readonly code: number | null;
@@ -22,35 +26,27 @@ export interface ScratchExit {
 export class ScratchProcess {
   /** Resolves once the process has ended and its directory is gone. */
   readonly ended: Promise<ScratchExit>;
+  /** Resolves to the address that a server reports, or to `undefined` if the process ends first. */
+  readonly address: Promise<ServerAddress | undefined>;
   #child: ChildProcessByStdio<Writable, Readable, null> | undefined;
-  #output = '';
-  #onOutput: (() => void) | undefined;
+  #failure: string | undefined;
+  #onServing: ((address: ServerAddress) => void) | undefined;
 
   constructor(command: string, { path }: ScratchDirectory, flags: readonly string[] = []) {
     this.ended = this.#run([command, path, ...flags])
       .catch((error: unknown) => ({ code: null, signal: null, reason: reasonOf(error) }))
       // Windows keeps the files of a process locked for a moment after it ends.
       .finally(() => rm(path, { recursive: true, force: true, maxRetries: 10 }));
+    this.address = new Promise((resolve) => {
+      this.#onServing = resolve;
+      const end = (): void => resolve(undefined);
+      this.ended.then(end, end);
+    });
   }
 
   /** The standard input of the process, while it accepts data. */
   get input(): Writable | undefined {
     return this.#child?.stdin.writable ? this.#child.stdin : undefined;
-  }
-
-  /** Takes the first line of the output. Resolves to `undefined` if the process ends without one. */
-  readLine(): Promise<string | undefined> {
-    const line = new Promise<string>((resolve) => {
-      this.#onOutput = () => {
-        const end = this.#output.indexOf('\n');
-        if (end === -1) return;
-        resolve(this.#output.slice(0, end));
-        this.#output = this.#output.slice(end + 1);
-        this.#onOutput = undefined;
-      };
-      this.#onOutput();
-    });
-    return Promise.race([line, this.ended.then(() => undefined)]);
   }
 
   kill(): void {
@@ -68,13 +64,14 @@ export class ScratchProcess {
     this.#child = child;
     if (child.pid !== undefined) offerToOomKiller(child.pid);
     child.stdin.on('error', () => undefined);
-    child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      this.#output += text;
-      this.#onOutput?.();
+    createInterface({ input: child.stdout }).on('line', (line) => {
+      const report = parseReport(line);
+      if (report?.kind === 'serving') this.#onServing?.(report);
+      if (report?.kind === 'failed') this.#failure ??= report.reason;
     });
     await new Promise((resolve, reject) => child.on('close', resolve).on('error', reject));
     const { exitCode: code, signalCode: signal } = child;
-    const reason = this.#output || `rrmq-node exited with ${signal ?? `code ${code}`}`;
+    const reason = this.#failure ?? `rrmq-node exited with ${signal ?? `code ${code}`}`;
     return { code, signal, reason };
   }
 }

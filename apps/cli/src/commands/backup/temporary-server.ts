@@ -6,16 +6,9 @@ import { type Io, pause } from '../../io.ts';
 import { EXACT_BODIES } from '../../message-content.ts';
 import { asSentence } from '../../terminal/text.ts';
 import type { ChosenBackup } from './choice.ts';
-import { interrupted, invalidBackup, readBackup } from './reading.ts';
-import {
-  SPARED_BYTES,
-  type ScratchDirectory,
-  createScratchDirectories,
-  describeShortage,
-  describeUnwritable,
-  isShortOfSpace,
-} from './scratch-directories.ts';
-import { type ScratchExit, ScratchProcess } from './scratch-process.ts';
+import { interrupted, invalidBackup, readHeader } from './reading.ts';
+import { SPARED_BYTES, ScratchDirectory } from './scratch-directory.ts';
+import { type ScratchExit, ScratchProcess, type ServerAddress } from './scratch-process.ts';
 
 /** The server is on this machine, so only a stalled machine can keep it from responding. */
 const TIMEOUT_MS = 60_000;
@@ -24,20 +17,11 @@ const TIMEOUT_MS = 60_000;
 const EXIT_WAIT_MS = 1000;
 
 interface ServerOptions {
-  /** Keeps every job as it is in the backup, even if its lease or its TTL has ended since. */
+  /**
+   * Whether the server never ends a lease or a TTL, although its clock shows today's time. Otherwise,
+   * its clock stands at the time of the backup until receiving is resumed.
+   */
   readonly isFrozen: boolean;
-}
-
-interface Address {
-  readonly url: string;
-  readonly token: string;
-}
-
-class ShortOfSpace extends Failure {
-  constructor(directory: ScratchDirectory) {
-    const what = `The backup cannot be restored, because ${describeShortage(directory)}`;
-    super(what, 'Set TMPDIR to a directory on another disk.');
-  }
 }
 
 /** A server on a loopback port that has restored a backup, with receiving paused. */
@@ -50,7 +34,7 @@ export class TemporaryServer implements AsyncDisposable {
   readonly #process: ScratchProcess;
   #exit: ScratchExit | undefined;
 
-  private constructor(io: Io, scratch: ScratchProcess, { url, token }: Address) {
+  private constructor(io: Io, scratch: ScratchProcess, { url, token }: ServerAddress) {
     this.url = url;
     this.token = token;
     this.#process = scratch;
@@ -67,40 +51,36 @@ export class TemporaryServer implements AsyncDisposable {
   static async restore(
     io: Io,
     backup: ChosenBackup,
-    options: ServerOptions,
-  ): Promise<{ server: TemporaryServer; restored: Restored }> {
-    let failure = new Failure(describeUnwritable(), 'Set TMPDIR to a writable directory.');
-    for (const directory of createScratchDirectories({ mayFillDisk: false })) {
-      const server = await TemporaryServer.#start(io, directory, options);
-      try {
-        return { server, restored: await server.#load(io, backup, directory) };
-      } catch (error) {
-        await server[Symbol.asyncDispose]();
-        if (!(error instanceof ShortOfSpace) || !backup.isRereadable) throw error;
-        failure = error;
-      }
-    }
-    throw failure;
-  }
-
-  static async #start(
-    io: Io,
-    directory: ScratchDirectory,
     { isFrozen }: ServerOptions,
-  ): Promise<TemporaryServer> {
+  ): Promise<{ server: TemporaryServer; restored: Restored }> {
+    using reading = await readHeader(io, backup);
+    const { stateAtMs, read } = reading;
+    const directory = new ScratchDirectory();
     const scratch = new ScratchProcess('temporary-server', directory, [
-      ...(directory.sparesSpace ? ['--reserve-bytes', String(SPARED_BYTES)] : []),
-      ...(isFrozen ? ['--frozen'] : []),
+      `--reserve-bytes=${SPARED_BYTES}`,
+      isFrozen ? '--frozen' : `--stopped-at=${Math.min(stateAtMs ?? Infinity, Date.now())}`,
     ]);
-    const line = await scratch.readLine();
-    if (line === undefined) throw describeExit(await scratch.ended);
-    return new TemporaryServer(io, scratch, JSON.parse(line) as Address);
+    let server: TemporaryServer | undefined;
+    try {
+      const address = await scratch.address;
+      if (address === undefined) throw describeExit(await scratch.ended);
+      server = new TemporaryServer(io, scratch, address);
+      return { server, restored: await server.#load(io, { file: backup.file, read }, directory) };
+    } catch (error) {
+      scratch.input?.end();
+      await Promise.all([scratch.ended, server?.client.close()]);
+      throw error;
+    }
   }
 
-  async #load(io: Io, backup: ChosenBackup, directory: ScratchDirectory): Promise<Restored> {
+  async #load(
+    io: Io,
+    backup: { readonly file: string; readonly read: () => AsyncIterable<Uint8Array> },
+    directory: ScratchDirectory,
+  ): Promise<Restored> {
     async function* read(): AsyncGenerator<Uint8Array> {
-      for await (const bytes of readBackup(io, backup, 'restored')) {
-        if (isShortOfSpace(directory)) throw new ShortOfSpace(directory);
+      for await (const bytes of backup.read()) {
+        if (directory.isShortOfSpace()) throw directory.describeShortage();
         yield bytes;
       }
     }
@@ -110,7 +90,7 @@ export class TemporaryServer implements AsyncDisposable {
     } catch (error) {
       if (io.stop.aborted) throw interrupted();
       if (!(error instanceof RrmqError)) throw error;
-      if (error.code === 'disk-full') throw new ShortOfSpace(directory);
+      if (error.code === 'disk-full') throw directory.describeShortage();
       if (error.code === 'backup-malformed') throw invalidBackup(backup.file, describeError(error));
       throw await this.explain(error);
     }

@@ -1,5 +1,5 @@
 import { write } from '../../io.ts';
-import { type ScratchDirectory, describeShortage, isShortOfSpace } from './scratch-directories.ts';
+import type { ScratchDirectory } from './scratch-directory.ts';
 import { ScratchProcess } from './scratch-process.ts';
 
 /** The exit code of `rrmq-node` for corrupt data. */
@@ -8,7 +8,7 @@ const CORRUPT = 5;
 export type TrialOutcome =
   | { readonly kind: 'restored' }
   | { readonly kind: 'killed' }
-  | { readonly kind: 'rejected' | 'short-of-space' | 'not-checked'; readonly reason: string };
+  | { readonly kind: 'rejected' | 'not-checked'; readonly reason: string };
 
 /** Restores a backup into a temporary directory. Only `rrmq-node` has the rules for its records. */
 export class TrialRestore {
@@ -22,7 +22,7 @@ export class TrialRestore {
   }
 
   async push(bytes: Uint8Array): Promise<void> {
-    if (!this.#isShortOfSpace && isShortOfSpace(this.#directory)) {
+    if (!this.#isShortOfSpace && this.#directory.isShortOfSpace()) {
       this.#isShortOfSpace = true;
       this.#process.kill();
     }
@@ -35,10 +35,8 @@ export class TrialRestore {
     this.#process.input?.end();
     const { code, signal, reason } = await this.#process.ended;
     if (code === 0) return { kind: 'restored' };
-    if (this.#isShortOfSpace) {
-      const shortage = describeShortage(this.#directory);
-      return { kind: 'short-of-space', reason: `${shortage} Set TMPDIR to another disk.` };
-    }
+    if (this.#isShortOfSpace)
+      return { kind: 'not-checked', reason: this.#directory.describeShortage().reason };
     if (signal === 'SIGKILL') return { kind: 'killed' };
     return { kind: code === CORRUPT ? 'rejected' : 'not-checked', reason };
   }

@@ -15,7 +15,7 @@ import {
   chooseBackup,
 } from './choice.ts';
 import { interrupted, invalidBackup, verifyChecksums } from './reading.ts';
-import { createScratchDirectories, describeUnwritable } from './scratch-directories.ts';
+import { ScratchDirectory, ScratchUnavailable } from './scratch-directory.ts';
 import { type TrialOutcome, TrialRestore } from './trial-restore.ts';
 
 const NOT_CHECKED = 'The checksums are valid, but the records were not checked';
@@ -39,8 +39,8 @@ export function addVerify(backup: RrmqCommand): void {
   addChoiceOptions(command)
     .details(`
 Verifies every checksum and the SHA-256 digest, and checks the records by
-restoring them into a temporary directory. Exits with code 1 if the backup is
-corrupt or incomplete, or if a restore would reject it.
+restoring them into TMPDIR (default: /var/tmp). Exits with code 1 if the backup
+is corrupt or incomplete, or if a restore would reject it.
 
 ${CHOICE_HELP}
 
@@ -87,15 +87,15 @@ interface Trial {
 }
 
 async function tryRestore(io: Io, backup: ChosenBackup): Promise<Trial> {
-  let last: Trial | undefined;
-  // A drill runs unattended beside production, so it fails before it takes the last of a disk.
-  for (const directory of createScratchDirectories({ mayFillDisk: !backup.isFromLocation })) {
-    await using trial = new TrialRestore(directory);
-    const summary = await verifyChecksums(io, backup, (bytes) => trial.push(bytes));
-    last = { summary, outcome: await trial.end() };
-    if (last.outcome.kind !== 'short-of-space' || !backup.isRereadable) break;
+  let directory: ScratchDirectory;
+  try {
+    directory = new ScratchDirectory();
+  } catch (error) {
+    if (!(error instanceof ScratchUnavailable)) throw error;
+    const outcome = { kind: 'not-checked', reason: error.reason } as const;
+    return { summary: await verifyChecksums(io, backup), outcome };
   }
-  if (last !== undefined) return last;
-  const reason = `${describeUnwritable()} Set TMPDIR to a writable directory.`;
-  return { summary: await verifyChecksums(io, backup), outcome: { kind: 'not-checked', reason } };
+  await using trial = new TrialRestore(directory);
+  const summary = await verifyChecksums(io, backup, (bytes) => trial.push(bytes));
+  return { summary, outcome: await trial.end() };
 }
