@@ -38,13 +38,14 @@ export class ConnectionError extends Error {
   }
 }
 
-export class S3Transport {
-  readonly #handler: NodeHttpHandler;
+type Handle = NodeHttpHandler['handle'];
+
+export class S3Transport extends NodeHttpHandler {
   readonly #stallMs: number;
 
   constructor({ stallMs = STALL_MS, lookup, checkServerIdentity }: Omit<S3Options, 'environment'>) {
     const agent = { keepAlive: true, keepAliveMsecs: KEEPALIVE_MS, ...(lookup && { lookup }) };
-    this.#handler = new NodeHttpHandler({
+    super({
       httpAgent: new HttpAgent(agent),
       httpsAgent: new HttpsAgent({ ...agent, ...(checkServerIdentity && { checkServerIdentity }) }),
       socketTimeout: 0,
@@ -52,12 +53,10 @@ export class S3Transport {
     this.#stallMs = stallMs;
   }
 
-  async handle(
-    request: HttpRequest,
-    { abortSignal }: { readonly abortSignal?: AbortSignal } = {},
-  ): Promise<{ response: HttpResponse }> {
+  override async handle(request: HttpRequest, options?: Parameters<Handle>[1]): ReturnType<Handle> {
+    const signal = options?.abortSignal as AbortSignal | undefined;
     const send = (headers: HttpRequest['headers']): Promise<HttpResponse> =>
-      new Exchange(request, this.#stallMs, abortSignal).send(this.#handler, headers);
+      new Exchange(request, this.#stallMs, signal).send(super.handle.bind(this), headers);
     try {
       return { response: await send({}) };
     } catch (error) {
@@ -95,8 +94,8 @@ class Exchange {
   }
 
   /** Resolves to a response whose body is a stream for a download, and a buffer otherwise. */
-  async send(handler: NodeHttpHandler, headers: HttpRequest['headers']): Promise<HttpResponse> {
-    const response = await this.#open(handler, headers).catch((error: unknown) => {
+  async send(handle: Handle, headers: HttpRequest['headers']): Promise<HttpResponse> {
+    const response = await this.#open(handle, headers).catch((error: unknown) => {
       this.#end();
       throw error;
     });
@@ -123,7 +122,7 @@ class Exchange {
     return new HttpResponse({ statusCode, headers: response.headers, body: Buffer.from(text) });
   }
 
-  async #open(handler: NodeHttpHandler, headers: HttpRequest['headers']): Promise<HttpResponse> {
+  async #open(handle: Handle, headers: HttpRequest['headers']): Promise<HttpResponse> {
     const request = HttpRequest.clone(this.#request);
     // Requests are rare or large, so an idle connection would only go stale.
     Object.assign(request.headers, headers, { connection: 'close' });
@@ -131,7 +130,7 @@ class Exchange {
     const bytes = typeof body === 'string' ? Buffer.from(body) : body;
     if (bytes instanceof Uint8Array)
       request.body = Readable.from(this.#pace(bytes, 'expect' in headers), { highWaterMark: 0 });
-    const sent = handler.handle(request, { abortSignal: this.#ending.signal });
+    const sent = handle(request, { abortSignal: this.#ending.signal });
     return (await this.#watch(sent, this.#stallMs)).response;
   }
 

@@ -1,4 +1,4 @@
-import { rmSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
 import { describeStores } from '@rrmq/test-support/describe-stores';
@@ -32,6 +32,20 @@ describeStores('a server with an S3 store', S3_STORES, (store) => {
     await until('the server exits', () => Promise.race([node.exited, Promise.resolve(false)]));
     expect(await node.exited).toMatchObject({ code: 0 });
     expect(await listBackups(location, s3.env())).toHaveLength(2);
+  });
+
+  // The AWS SDK loads its sources of credentials with `import()`, which the bundle must support.
+  it('saves and lists backups with a profile', async () => {
+    const location = 's3://backups/profile';
+    await using cluster = await TestCluster.plan(1);
+    const { AWS_ACCESS_KEY_ID: id, AWS_SECRET_ACCESS_KEY: secret, ...variables } = s3.env();
+    const file = cluster.folder.file('profiles');
+    writeFileSync(file, `[jobs]\naws_access_key_id=${id}\naws_secret_access_key=${secret}\n`);
+    const env = { ...variables, AWS_PROFILE: 'jobs', AWS_SHARED_CREDENTIALS_FILE: file };
+    cluster.env = env;
+    const node = cluster.spawn(0, ['--backup-to', location]);
+    await until('a backup is saved', () => node.log.some(({ event }) => event === 'backup-saved'));
+    expect(await listBackups(location, env)).toHaveLength(1);
   });
 
   it('verifies and restores a backup over connections that keep breaking', async () => {
