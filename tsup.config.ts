@@ -51,7 +51,10 @@ const commonJs: Options = {
 };
 
 /** Prefers ES modules, from which esbuild can drop unused code, such as most commands of the AWS SDK. */
-const sourcesFirst = { conditions: ['@rrmq/source', 'module'], mainFields: ['module', 'main'] };
+export const modulesFirst = {
+  conditions: ['@rrmq/source', 'module'],
+  mainFields: ['module', 'main'],
+};
 
 /** Builds a program as one file that bundles all dependencies except those with native binaries. */
 const program: Options = {
@@ -61,7 +64,7 @@ const program: Options = {
   splitting: true,
   esbuildPlugins: [sourceFiles, licenseNotices],
   esbuildOptions(options) {
-    Object.assign(options, sourcesFirst);
+    options.conditions = ['@rrmq/source'];
     options.legalComments = 'linked';
   },
   banner: {
@@ -80,7 +83,7 @@ const compiledProgram: Options = {
   noExternal: [/^(?!esbuild$)/],
   removeNodeProtocol: false,
   esbuildOptions(options) {
-    Object.assign(options, sourcesFirst);
+    Object.assign(options, modulesFirst);
     options.legalComments = 'linked';
     options.minifyWhitespace = true; // Shrinks the bundle by a third while keeping names for stack traces.
     options.lineLimit = 120;
