@@ -111,8 +111,8 @@ describe(`kill -9 of leaders and workers during wide fan-outs (seed ${SEED})`, (
       const runs = pool.journal();
       const ids = new Map(runs.map(({ key, attemptId }) => [key, attemptId]));
       expect(runs.filter(({ key, attemptId }) => ids.get(key) !== attemptId)).toEqual([]);
-      for (const [plan, result] of results)
-        if (plan.fate !== 'cancelled') expect(result).toEqual(listResults(plan, ids));
+      const finished = [...results].filter(([{ fate }]) => fate !== 'cancelled');
+      for (const [plan, result] of finished) expect(result).toEqual(listResults(plan, ids));
       expect(await extracts.peek({ state: 'all' }).next()).toMatchObject({ done: true });
       const settled = [...results.keys()].filter(({ fate }) => fate === 'settled');
       const deadCount = settled.reduce((sum, { body }) => sum + new Set(body.failing).size, 0);

@@ -155,7 +155,7 @@ describe('job.callMany', () => {
     }, quiet);
     parents.consume(async (job) => {
       const outcomes = await job.callMany('page', children, range(3), { settle: true });
-      const errors = outcomes.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []));
+      const errors = outcomes.flatMap((each) => (each.status === 'rejected' ? [each.reason as JobFailed] : []));
       if (errors.length > 0) throw new AggregateError(errors);
       return outcomes;
     }, quiet);

@@ -1,6 +1,6 @@
 // A worker process of the fan-out storm. It uses the built SDK, and exits when its parent closes stdin.
 import { appendFileSync } from 'node:fs';
-import { Reject, Snooze, connect } from '@rrmq/client';
+import { type JobFailed, Reject, Snooze, connect } from '@rrmq/client';
 import type { WorkerSettings } from './flow-worker.ts';
 
 export interface Extract {
@@ -46,7 +46,7 @@ extracts.consume(async (job) => {
   if (!settle) return job.callMany('cell', cells, bodies, { inherit: true });
   const outcomes = await job.callMany('cell', cells, bodies, { inherit: true, settle });
   return outcomes.map((each) =>
-    each.status === 'fulfilled' ? each.value : /Cannot answer \S+/.exec(each.reason.reason)?.[0],
+    each.status === 'fulfilled' ? each.value : /Cannot answer \S+/.exec((each.reason as JobFailed).reason)?.[0],
   );
 }, options);
 

@@ -284,7 +284,7 @@ function callMany(op: Having<'callMany'>, scope: Scope): unknown {
   return job
     .callMany(name, topic, bodies, { ...options, settle: true })
     .then((all) =>
-      all.map((each) => (each.status === 'fulfilled' ? each.value : each.reason.name)),
+      all.map((each) => (each.status === 'fulfilled' ? each.value : (each.reason as Error).name)),
     );
 }
 
