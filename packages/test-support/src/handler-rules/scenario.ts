@@ -144,7 +144,7 @@ const action = z.union([
   z.strictObject({ cancelKey: name }),
   z.strictObject({ purge: name }),
   z.strictObject({ delete: name }),
-  z.strictObject({ pause: name, only: z.literal('receiving').optional() }),
+  z.strictObject({ pause: name, only: z.enum(['publishing', 'receiving']).optional() }),
   z.strictObject({ resume: name }),
   z.strictObject({ update: name, settings }),
   /** Receives a job from the topic, and lets its lease expire. */
