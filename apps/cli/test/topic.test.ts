@@ -145,6 +145,17 @@ describe('rrmq topic pause and resume', () => {
       /\nactive +active\n$/,
     );
   });
+
+  it('pause one key, which every view of the topic shows', async () => {
+    const topic = async (...args: string[]) => (await real.run(['topic', ...args], onTerminal)).out;
+    await real.client.topics.create('keyed');
+    expect(await topic('pause', 'keyed', '--key', 'acme')).toMatch(/\nactive +active +1\n$/);
+    await topic('resume', 'keyed');
+    expect(await topic('ls')).toMatch(/keyed .* 1 key\n/);
+    expect(await topic('show', 'keyed')).toMatch(/paused key +"acme" since/);
+    expect((await real.run(['topic', 'pause', 'keyed', '--key', ''])).code).not.toBe(0);
+    expect(await topic('resume', 'keyed', '--key', 'acme')).toMatch(/\nactive +active\n$/);
+  });
 });
 
 describe('rrmq topic delete', () => {

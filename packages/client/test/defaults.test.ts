@@ -27,12 +27,20 @@ describe('A client', () => {
     [{ publishing: true }, ({ topics }) => topics.pause('t', { only: 'publishing' })],
     [BOTH, ({ topics }) => topics.pause('t', { both: true })],
     [BOTH, ({ topics }) => topics.resume('t')],
+    [{ receiving: true, key: 'k' }, ({ topics }) => topics.resume('t', { key: 'k' })],
     [{ receiving: true }, ({ topics }) => topics.resume('t', { only: 'receiving' })],
   ])('names the sides of a pause or a resume, as in %j', async (body, call) => {
     await using node = await startRefusing();
     await using client = connect(node.url);
     await errorOf(call(client));
     expect(node.seen.map((each): unknown => JSON.parse(each.body))).toEqual([body]);
+  });
+
+  it.each(['pause', 'resume'] as const)('does not %s a whole topic for an undefined key', async (name) => {
+    await using node = await startRefusing();
+    await using client = connect(node.url);
+    const error = await errorOf(client.topics[name]('t', { key: undefined as never }));
+    expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
   });
 
   it.each([

@@ -104,8 +104,10 @@ def create_error(spec: Any, caught: BaseException | None) -> BaseException:
     if spec == "caught" and caught:
         return caught
     name = spec["name"]
-    if name in ("Snooze", "RetryLater"):
-        return (rrmq.Snooze if name == "Snooze" else rrmq.RetryLater)(spec["delayMs"] / 1000)
+    if name == "Snooze":
+        return rrmq.Snooze(spec["delayMs"] / 1000, scope=spec.get("scope", "job"))
+    if name == "RetryLater":
+        return rrmq.RetryLater(spec["delayMs"] / 1000)
     error = {"Outage": Outage, "CardDeclined": CardDeclined, "Reject": rrmq.Reject}[name](f"{name} happened.")
     if "code" in spec:
         vars(error)["code"] = spec["code"]

@@ -1,3 +1,4 @@
+import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
@@ -222,3 +223,34 @@ def test_a_schedule_of_another_topic_is_not_replaced(
     with pytest.raises(rrmq.RrmqError) as raised:
         client.schedules.put(name, target, every=3600)
     assert (raised.value.code, client.schedules.get(name).topic) == ("schedule-exists", topic.name)
+
+
+@pytest.mark.anyio
+async def test_a_key_is_paused_and_resumed(cluster: Cluster, client: rrmq.Client, topic: rrmq.Topic) -> None:
+    missing: Any = None
+    with pytest.raises(TypeError, match="key of pause"):
+        client.topics.pause(topic, key=missing)
+    assert client.topics.pause(topic, key="acme")["keyCount"] == 1
+    assert client.topics.pause(topic)["receiving"]
+    async with rrmq.connect_async(cluster.urls) as other:
+        assert not (await other.topics.resume(topic))["receiving"]
+        assert [each["key"] for each in (await other.topics.get(topic)).paused["keys"]] == ["acme"]
+        assert await other.topics.resume(topic, key="acme") == {"publishing": False, "receiving": False}
+
+
+def test_a_prefetched_job_of_a_paused_key_is_released(client: rrmq.Client, topic: rrmq.Topic) -> None:
+    started = []
+
+    def handle(job: rrmq.Job) -> None:
+        started.append(job.key)
+        if job.key == "first":
+            client.topics.pause(topic, key="acme")
+            time.sleep(0.6)
+
+    for key in ("first", "acme", "last"):
+        topic.publish(1, key=key)
+    with topic.start(handle, prefetch=10):
+        until(lambda: "last" in started)
+        assert started == ["first", "last"]
+        client.topics.resume(topic, key="acme")
+        until(lambda: "acme" in started)

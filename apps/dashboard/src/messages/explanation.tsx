@@ -39,7 +39,9 @@ export function Explanation(loaded: Loaded) {
   if (state === 'waiting' && ownFlow !== undefined && steps?.value?.steps.length !== 0)
     return <p class="banner">{diagnosis?.summary ?? 'The job is waiting for its steps.'}</p>;
   const addsCause =
-    (state === 'ready' && diagnosis?.cause !== 'none') || diagnosis?.cause === 'blocked-by-failure';
+    (state === 'ready' && diagnosis?.cause !== 'none') ||
+    diagnosis?.cause === 'blocked-by-failure' ||
+    (state !== 'leased' && diagnosis?.key !== undefined);
   return (
     <>
       <StateBanner {...loaded} />

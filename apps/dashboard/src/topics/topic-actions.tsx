@@ -11,6 +11,7 @@ import { may } from '../session.ts';
 import { countIn } from './counts.ts';
 import { DeleteDialog } from './delete-dialog.tsx';
 import { MoveDialog } from './moves.tsx';
+import { PauseKeyDialog } from './paused-keys.tsx';
 import { SettingsDialog } from './settings-dialog.tsx';
 
 type Props = DialogProps & { readonly topic: TopicBody };
@@ -36,6 +37,10 @@ export function TopicActions({ topic }: { topic: TopicBody }) {
           <DialogButton
             label={paused.publishing || paused.receiving ? 'Resume' : 'Pause'}
             dialog={(onClose) => <PauseDialog topic={topic} onClose={onClose} />}
+          />
+          <DialogButton
+            label="Pause a key"
+            dialog={(onClose) => <PauseKeyDialog topic={name} onClose={onClose} />}
           />
           {may('receive', name) && (
             <DialogButton

@@ -25,6 +25,7 @@ import { countIn } from './counts.ts';
 import { Features } from './features.tsx';
 import { Limits } from './limits.tsx';
 import { LastMove, fetchLastMove } from './moves.tsx';
+import { PausedKeys } from './paused-keys.tsx';
 import { Subscriptions, fetchSubscriptions } from './subscriptions.tsx';
 import { TopicActions } from './topic-actions.tsx';
 
@@ -72,6 +73,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
         <>
           {topic.isStale && <Stale />}
           <Health {...topic} />
+          <PausedKeys {...topic} />
           {topic.missingCopyTopic !== undefined && (
             <p class="banner bad">
               Dead letters are not being copied, because topic{' '}

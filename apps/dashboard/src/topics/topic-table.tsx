@@ -1,6 +1,13 @@
 import type { ClusterProblem, TopicPage } from '@rrmq/contract/internal';
 import { Name } from '../components/name.tsx';
-import { convertTimes, formatAge, formatCount, formatDateTime, formatRate } from '../format.ts';
+import {
+  convertTimes,
+  formatAge,
+  formatCount,
+  formatDateTime,
+  formatRate,
+  plural,
+} from '../format.ts';
 import { labelOf, toneOf } from '../problems/problem-text.ts';
 import { type Query, topicHref, topicsHref } from '../route.ts';
 import { countIn } from './counts.ts';
@@ -86,10 +93,12 @@ interface RowProps {
 function Marks({ topic: { paused, stats }, problems }: RowProps) {
   const has = (kind: ClusterProblem['kind']) => problems.some((each) => each.kind === kind);
   const { ready, leased, waiting = 0, rates } = stats;
-  const isUnconsumed = ready > 0 && leased + waiting + rates.delivered === 0 && !paused.receiving;
+  const isStartable = ready > (paused.keyCount === undefined ? 0 : (stats.heldBack ?? 0));
+  const isUnconsumed = isStartable && leased + waiting + rates.delivered === 0 && !paused.receiving;
   const facts = [
     paused.publishing && !has('topic-paused') && 'publishing paused',
     paused.receiving && !has('topic-paused') && 'receiving paused',
+    paused.keyCount !== undefined && `${plural(paused.keyCount, 'key')} paused`,
     isUnconsumed && !has('no-worker') && 'no consumers',
   ];
   return (

@@ -69,6 +69,25 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     expect(tab.errors).toEqual([]);
   });
 
+  it('pauses a key, shows it in the topic and the list, and resumes it', async () => {
+    await v1(url, 'PUT', 'topics/tenants', {});
+    await v1(url, 'POST', 'topics/tenants/messages', { body: 1, key: MARKUP });
+    await using tab = await open('topics/tenants');
+    await tab.press('Pause a key');
+    await tab.page.getByRole('dialog').getByLabel('Key').fill(MARKUP);
+    await tab.confirm('Pause key');
+    await tab.sees('This topic has 1 paused key.');
+    await tab.sees('is paused, which holds back 1 ready job.');
+    expect(await tab.accessibilityIssues()).toEqual([]);
+    await tab.follow('Topics');
+    await tab.sees('1 key paused');
+    await tab.follow('tenants');
+    await tab.press('Resume key');
+    await tab.sees('resumed.');
+    expect(await textAt('topics/tenants')).not.toContain('keyCount');
+    expect(tab.errors).toEqual([]);
+  });
+
   it("preserves a schedule's message bytes through an edit, and does not overwrite a schedule on create", async () => {
     const at = '2099-01-01T00:00:00.123Z';
     const fields = { key: 'a\nb', priority: 0, ttlMs: 5, attributes: { body: '1' } };

@@ -1,7 +1,7 @@
 import { DELAY_MS_MAX } from '@rrmq/contract';
 import { isInstance } from '../common/error.ts';
 import { describeFailure, propertyOf, withCauses } from './failure-text.ts';
-import { type SettlementOf, releaseOf } from './settlements.ts';
+import { type SettlementOf, checkScope, releaseOf } from './settlements.ts';
 
 /**
  * Identifies the errors in this file. A registered symbol also works if the handler loaded
@@ -50,15 +50,21 @@ export class Reject extends Error {
 /** Rejects a job whose handler returned lazy work. A retry would repeat the work that did run, and end in the same way. */
 export class UnfinishedWork extends Reject {}
 
-/** Throw this from a handler to run the message again after `delayMs`, without counting a failure. */
+/**
+ * Throw this from a handler to run the message again after `delayMs`, without counting a failure. With
+ * `{ scope: 'key' }`, no job with the message's key starts in that time, on any worker of the topic.
+ */
 export class Snooze extends Error {
   override readonly name = 'Snooze';
   /** Delay before the message can be received again, in milliseconds. */
   readonly delayMs: number;
+  readonly scope: 'job' | 'key';
 
   /** @throws {RangeError} if `delayMs` is not a number, or is a point in time instead of a delay. */
-  constructor(delayMs: number) {
+  constructor(delayMs: number, options?: { readonly scope?: 'job' | 'key' | undefined }) {
     super(`The handler postponed the job by ${delayMs} ms.`);
+    checkScope('Snooze', options?.scope);
+    this.scope = options?.scope ?? 'job';
     refuseTimestamp('Snooze', delayMs);
     if (delayOf(delayMs).delayMs === undefined)
       throw new RangeError(`Snooze expects a delay in milliseconds, but it is ${delayMs}.`);
@@ -108,7 +114,12 @@ export const retryDelayOf = (thrown: unknown): number | undefined =>
 /** Returns the settlement for a handler that threw. A `note` is appended to the reason. */
 export function settlementOf(thrown: unknown, token: string, note?: string): SettlementOf<never> {
   const kind = propertyOf(thrown, KIND);
-  if (kind === 'snooze') return releaseOf(token, delayOf(propertyOf(thrown, 'delayMs')).delayMs);
+  if (kind === 'snooze')
+    return releaseOf(
+      token,
+      delayOf(propertyOf(thrown, 'delayMs')).delayMs,
+      propertyOf(thrown, 'scope'),
+    );
   if (isOutdated(thrown)) return releaseOf(token, OUTDATED_DELAY_MS);
   const reason = describeFailure(thrown, typeof kind === 'string', note);
   if (kind === 'reject') return { kind: 'reject', item: { token, reason } };

@@ -30,7 +30,10 @@ export type SettlementOf<Owner> = (
   | Ack<Owner>
   | { readonly kind: 'progress'; readonly item: string; readonly read: () => string }
   | { readonly kind: 'nack'; readonly item: Timed & Explained }
-  | { readonly kind: 'release'; readonly item: string | Required<Timed> }
+  | {
+      readonly kind: 'release';
+      readonly item: string | (Required<Timed> & { readonly scope?: 'key' });
+    }
   | { readonly kind: 'reject'; readonly item: Explained }
   | {
       readonly kind: 'extend';
@@ -65,10 +68,19 @@ export interface LeaseOf<Owner> {
 }
 
 /** Returns the settlement that releases a delivery. Without a delay, it has the short form. */
-export const releaseOf = (token: string, delayMs = 0): SettlementOf<never> => ({
+export const releaseOf = (token: string, delayMs = 0, scope?: unknown): SettlementOf<never> => ({
   kind: 'release',
-  item: roundDelay(delayMs) === 0 ? token : { token, delayMs: roundDelay(delayMs) },
+  item:
+    roundDelay(delayMs) === 0
+      ? token
+      : { token, delayMs: roundDelay(delayMs), ...(scope === 'key' && { scope }) },
 });
+
+/** Refuses a misspelled scope, which would leave the other jobs of the key running. */
+export function checkScope(method: string, scope: unknown): void {
+  if (scope === undefined || scope === 'job' || scope === 'key') return;
+  throw new RangeError(`The scope of ${method} must be 'job' or 'key'.`);
+}
 
 /**
  * Returns whether a settlement can make a node or a proxy refuse its whole request. Follow-up

@@ -301,6 +301,16 @@ describe('retry control', () => {
     expect((await listed(topic, 'dead'))[0]?.history[0]?.reason).toContain('31536000000');
   });
 
+  it('pauses the key of a message that is released with that scope', async () => {
+    const topic = await topicWith({});
+    await topic.publish(1, { key: 'acme' });
+    const job = await topic.receive().then(([first]) => first);
+    await job?.release({ delayMs: 60_000, scope: 'key' });
+    const { paused } = await client.topics.get(topic.name);
+    expect(paused.keys).toEqual([{ key: 'acme', since: expect.any(String), until: expect.any(String) }]);
+    expect(() => new Snooze(1, { scope: 'tenant' as never })).toThrow(RangeError);
+  });
+
   it('delays a message that is snoozed or released without counting a failure', async () => {
     const topic = await topicWith({}, 'snooze', 'release');
     const errors = await drain(topic, async (delivery) => {

@@ -70,8 +70,16 @@ class RetryLater(Exception):
 
 
 class Snooze(Exception):
-    """Runs the job again after `delay`, without counting a failure."""
+    """Runs the job again after `delay`, without counting a failure.
 
-    def __init__(self, delay: Duration) -> None:
+    With `scope="key"`, no job with this job's key starts in that time, on any worker of the topic.
+    """
+
+    scope: Literal["job", "key"] = "job"
+
+    def __init__(self, delay: Duration, *, scope: Literal["job", "key"] = "job") -> None:
         super().__init__(delay)
+        if scope not in ("job", "key"):
+            raise ValueError(f'The scope of Snooze must be "job" or "key", but it is {scope!r}.')
+        self.scope = scope
         self.delay_ms = to_ms(delay)

@@ -20,6 +20,8 @@ export interface ErrorSpec {
   readonly name: 'Outage' | 'CardDeclined' | 'Reject' | 'RetryLater' | 'Snooze';
   readonly code?: string;
   readonly delayMs?: number;
+  /** The scope of a `Snooze`. */
+  readonly scope?: 'key';
   /** `caught` is the error of the enclosing `catch`. */
   readonly cause?: ErrorSpec | 'caught';
 }

@@ -237,6 +237,7 @@ export class ScenarioRun {
     if ('pause' in action)
       return topics.pause(this.#topic(action.pause), { only: action.only, both: !action.only });
     if ('resume' in action) return topics.resume(this.#topic(action.resume));
+    if ('resumeKey' in action) return topics.resume(this.#topic('main'), { key: action.resumeKey });
     if ('update' in action) return topics.update(this.#topic(action.update), action.settings);
     if ('abandon' in action) return this.#topic(action.abandon).receive({ leaseMs: 1000 });
     if ('disk' in action) return (workers.disk.isFull = action.disk === 'full');

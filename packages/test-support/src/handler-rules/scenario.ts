@@ -146,6 +146,8 @@ const action = z.union([
   z.strictObject({ delete: name }),
   z.strictObject({ pause: name, only: z.enum(['publishing', 'receiving']).optional() }),
   z.strictObject({ resume: name }),
+  /** Resumes a key of the topic `main`. */
+  z.strictObject({ resumeKey: name }),
   z.strictObject({ update: name, settings }),
   /** Receives a job from the topic, and lets its lease expire. */
   z.strictObject({ abandon: name }),

@@ -122,7 +122,7 @@ function topicLines(history: History, last: Sample, frame: Frame): string[] {
   const width = Math.min(SPARK_WIDTH_MAX, Math.max(SPARK_WIDTH_MIN, space));
   const table = topicColumns(history, width, jobStates);
   // On a narrow screen, the job counts replace the trend, unless that column has to report a pause.
-  const isPaused = shownTopics.some(({ paused }) => paused.publishing || paused.receiving);
+  const isPaused = shownTopics.some(hasPause);
   if (jobsWidth > 0 && space < SPARK_WIDTH_MIN && !isPaused) table.pop();
   const lines = gridLines(shownTopics, table, { colors, width: columns });
   if (fits) return lines;
@@ -166,13 +166,18 @@ function topicColumns(
     {
       title: 'in/s trend',
       text: (topic) => pausedOr(topic, sparkline(ratesOf(history, topic).published, sparkWidth)),
-      color: ({ paused }) => (paused.publishing || paused.receiving ? 'yellow' : 'cyan'),
+      color: (topic) => (hasPause(topic) ? 'yellow' : 'cyan'),
     },
   ];
 }
 
+const hasPause = ({ paused }: TopicSample): boolean =>
+  paused.publishing || paused.receiving || paused.keyCount !== undefined;
+
 function pausedOr({ paused }: TopicSample, line: string): string {
   if (paused.publishing && paused.receiving) return 'paused';
   if (paused.publishing) return 'publishing paused';
-  return paused.receiving ? 'receiving paused' : line;
+  if (paused.receiving) return 'receiving paused';
+  const { keyCount } = paused;
+  return keyCount === undefined ? line : `${keyCount} key${keyCount === 1 ? '' : 's'} paused`;
 }

@@ -1,12 +1,5 @@
-import {
-  type Diagnosis,
-  type PauseOptions,
-  RrmqError,
-  type TopicInfo,
-  type TopicSummary,
-} from '@rrmq/client';
+import { type Diagnosis, RrmqError, type TopicInfo, type TopicSummary } from '@rrmq/client';
 import { isCoveredByProblems } from '@rrmq/contract/internal';
-import { Option } from 'commander';
 import { type RrmqCommand, isEmpty } from '../../command.ts';
 import { usageFailure } from '../../failure.ts';
 import { describeError, topicArgument } from '../../hints.ts';
@@ -23,6 +16,7 @@ import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './s
 import { addDelete } from './topic-delete.ts';
 import { buildLimitPatch, collectKeys } from './topic-limits.ts';
 import { LOSSES_QUESTION, findLosses } from './topic-losses.ts';
+import { addPause, addResume, pausedKeyFacts, pausedText } from './topic-pause.ts';
 import {
   type SettingOptions,
   addSettingOptions,
@@ -113,12 +107,6 @@ const columns: readonly Column<TopicSummary>[] = [
     color: ({ paused }) => (pausedText(paused) === undefined ? 'dim' : 'yellow'),
   },
 ];
-
-function pausedText({ publishing, receiving }: TopicInfo['paused']): string | undefined {
-  if (publishing && receiving) return 'yes';
-  if (publishing) return 'publishing';
-  return receiving ? 'receiving' : undefined;
-}
 
 function addShow(topic: RrmqCommand): void {
   topic
@@ -228,6 +216,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['dead letters removed', stats.deadRemoved?.toString()],
     ['dead letters not copied', stats.deadCopiesLost?.toString()],
     ['paused', `${pausedText(paused) ?? 'no'}${paused.byRestore ? ' (by a restore)' : ''}`],
+    ...pausedKeyFacts(paused),
     ['purge', purging],
     [
       'redrive',
@@ -352,45 +341,3 @@ Examples:
 }
 
 interface SetOptions extends SettingOptions, DestroyOptions {}
-
-const SIDES = ['publishing', 'receiving'] as const;
-
-function addPause(topic: RrmqCommand): void {
-  topic
-    .command('pause <topic>')
-    .description('Pause receiving, publishing or both')
-    .choice('--only <what>', 'What to pause (default: receiving)', SIDES)
-    .addOption(new Option('--both', 'Pause publishing as well as receiving').conflicts('only'))
-    .details(`
-By default, workers get no jobs, while producers and schedules keep adding them.
-If publishing is paused, the topic refuses new jobs, including scheduled runs.
-
-Examples:
-  $ rrmq topic pause orders
-  $ rrmq topic pause orders --both`)
-    .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) =>
-      showPaused(output, await client.topics.pause(name, { ...call, ...options })),
-    );
-}
-
-function addResume(topic: RrmqCommand): void {
-  topic
-    .command('resume <topic>')
-    .description('Resume a paused topic')
-    .choice('--only <what>', 'Only resume publishing or receiving (default: both)', SIDES)
-    .details(`
-Examples:
-  $ rrmq topic resume orders`)
-    .runConnected(
-      async ({ client, output, call }, name: string, options: Pick<PauseOptions, 'only'>) =>
-        showPaused(output, await client.topics.resume(name, { ...call, ...options })),
-    );
-}
-
-function showPaused(output: Output, paused: TopicInfo['paused']): Promise<void> {
-  const active = output.wording({ table: 'active', plain: 'goes on' });
-  return output.record(paused, [
-    { title: 'publishing', text: ({ publishing }) => (publishing ? 'paused' : active) },
-    { title: 'receiving', text: ({ receiving }) => (receiving ? 'paused' : active) },
-  ]);
-}

@@ -16,7 +16,7 @@ import {
   resultsOf,
   updateJob,
 } from '../../handlers/job.ts';
-import { type SettlementOf, releaseOf } from '../../handlers/settlements.ts';
+import { type SettlementOf, checkScope, releaseOf } from '../../handlers/settlements.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { encodeResult } from '../../messages/json-value.ts';
 import type { MessageFields } from '../../messages/message-codec.ts';
@@ -512,8 +512,12 @@ export class Delivery<Body = unknown, Result = unknown> {
 
   /** Returns the message to the queue without counting a failure, immediately or after `delayMs`. */
   release(options?: ReleaseOptions): Promise<void> {
-    if (options) this.#record.check(() => checkOptions('release()', options, OPTIONS.release));
-    return this.#record.settle((token) => releaseOf(token, options?.delayMs), true);
+    if (options)
+      this.#record.check(() => {
+        checkOptions('release()', options, OPTIONS.release);
+        checkScope('release()', options.scope);
+      });
+    return this.#record.settle((token) => releaseOf(token, options?.delayMs, options?.scope), true);
   }
 
   /** Moves the message to the dead-letter queue without retrying it. `reason` is a string or a caught error. */

@@ -110,8 +110,8 @@ class Outage extends Error {
 
 function createError(spec: ErrorSpec | 'caught', caught: unknown): unknown {
   if (spec === 'caught') return caught;
-  const { name, code, delayMs = 0, cause } = spec;
-  if (name === 'Snooze') return new Snooze(delayMs);
+  const { name, code, delayMs = 0, scope, cause } = spec;
+  if (name === 'Snooze') return new Snooze(delayMs, { scope });
   if (name === 'RetryLater') return new RetryLater(delayMs);
   const options = cause && { cause: createError(cause, caught) };
   const error = new (name === 'Outage' ? Outage : Reject)(`${name} happened.`, options);

@@ -1,4 +1,4 @@
-"""Reads topics, and creates those that an application needs."""
+"""Reads, pauses and purges topics, and creates those that an application needs."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -100,6 +100,14 @@ class TopicInfo:
     """The topic's current settings, with the names and units of the HTTP API."""
     stats: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """The topic's job counts and other statistics, with the names of the HTTP API."""
+    paused: Mapping[str, Any] = field(default_factory=dict, compare=False)
+    """Whether `publishing` and `receiving` are paused, and the paused `keys` if there are any."""
+
+
+class PauseFilter(TypedDict, total=False):
+    """The key cannot be `None`, so that a missing value never pauses or resumes the whole topic."""
+
+    key: str
 
 
 class PurgeFilter(TypedDict, total=False):
@@ -190,7 +198,7 @@ def encode_settings(settings: TopicSettings) -> bytes:
 
 
 def _parse_topic(name: str, fields: Json, *, created: bool = False) -> TopicInfo:
-    return TopicInfo(name, created, fields["settings"], fields["stats"])
+    return TopicInfo(name, created, fields["settings"], fields["stats"], fields["paused"])
 
 
 async def fetch_topic(transport: Transport, name: str) -> TopicInfo:
@@ -263,6 +271,14 @@ class BaseTopics:
         fields = (await self._transport.request(path, body, wait=PURGE_SECONDS)).json()
         return PurgeResult(fields["purged"], fields["goesOn"], fields.get("cascade", []))
 
+    async def _set_paused(self, action: str, topic: TopicRef, selection: PauseFilter) -> Mapping[str, Any]:
+        check_options(selection, PauseFilter.__annotations__)
+        if selection.get("key", "") is None:
+            raise TypeError(f"The key of {action}() is None. Give it a value, or omit it.")
+        response = await self._transport.request(topic_path(to_codec(topic).name, action), encode(selection))
+        paused: Mapping[str, Any] = response.json()["paused"]
+        return paused
+
     async def _ensure_one(self, name: str, settings: bytes) -> TopicInfo:
         topic = await create_if_missing(self._transport, name, settings)
         differences = ", ".join(_list_differences(json.loads(settings), topic.settings))
@@ -295,6 +311,17 @@ class Topics(BaseTopics):
         """Returns a topic's settings and statistics, or raises `RrmqError` with the code "unknown-topic"."""
         return run_blocking(fetch_topic(self._transport, to_codec(topic).name))
 
+    def pause(self, topic: TopicRef, **selection: Unpack[PauseFilter]) -> Mapping[str, Any]:
+        """Stops delivering a topic's jobs until `resume` is called, or only the jobs with one `key`.
+
+        Jobs can still be published, and running jobs continue. Returns the new paused state.
+        """
+        return run_blocking(self._set_paused("pause", topic, selection))
+
+    def resume(self, topic: TopicRef, **selection: Unpack[PauseFilter]) -> Mapping[str, Any]:
+        """Resumes a topic's publishing and receiving, or one `key`. Resuming a topic resumes no key."""
+        return run_blocking(self._set_paused("resume", topic, selection))
+
     def purge(
         self,
         topic: TopicRef,
@@ -324,6 +351,17 @@ class AsyncTopics(BaseTopics):
     async def get(self, topic: TopicRef) -> TopicInfo:
         """Returns a topic's settings and statistics, or raises `RrmqError` with the code "unknown-topic"."""
         return await await_on(fetch_topic(self._transport, to_codec(topic).name))
+
+    async def pause(self, topic: TopicRef, **selection: Unpack[PauseFilter]) -> Mapping[str, Any]:
+        """Stops delivering a topic's jobs until `resume` is called, or only the jobs with one `key`.
+
+        Jobs can still be published, and running jobs continue. Returns the new paused state.
+        """
+        return await await_on(self._set_paused("pause", topic, selection))
+
+    async def resume(self, topic: TopicRef, **selection: Unpack[PauseFilter]) -> Mapping[str, Any]:
+        """Resumes a topic's publishing and receiving, or one `key`. Resuming a topic resumes no key."""
+        return await await_on(self._set_paused("resume", topic, selection))
 
     async def purge(
         self,

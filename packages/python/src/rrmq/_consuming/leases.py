@@ -203,6 +203,9 @@ class Leases:
             if result["ok"]:
                 each.confirmed_at = max(each.confirmed_at, sent_at)
                 each.requested_at = max(each.requested_at, sent_at)
+                if each.is_announcing and result.get("paused"):
+                    # The job has not started, so the worker releases it.
+                    each.interrupt()
             elif not each.is_decided:
                 if result["code"] == "lease-lost" and not each.is_revocable:
                     log.warning("Job %s in %r lost its lease and may run again.", each.id, self._topic)

@@ -1,0 +1,79 @@
+import type { PauseOptions, TopicInfo } from '@rrmq/client';
+import { Option } from 'commander';
+import type { RrmqCommand } from '../../command.ts';
+import type { Facts, Output } from '../../output.ts';
+
+type Paused = TopicInfo['paused'];
+
+const SIDES = ['publishing', 'receiving'] as const;
+
+export function addPause(topic: RrmqCommand): void {
+  topic
+    .command('pause <topic>')
+    .description('Pause receiving, publishing, both or one key')
+    .choice('--only <what>', 'What to pause (default: receiving)', SIDES)
+    .addOption(new Option('--both', 'Pause publishing as well as receiving').conflicts('only'))
+    .addOption(
+      new Option('--key <key>', 'Pause only the delivery of jobs with this key').conflicts([
+        'only',
+        'both',
+      ]),
+    )
+    .details(`
+By default, workers get no jobs, while producers and schedules keep adding them.
+If publishing is paused, the topic refuses new jobs, including scheduled runs.
+
+Examples:
+  $ rrmq topic pause orders
+  $ rrmq topic pause orders --both
+  $ rrmq topic pause orders --key acme`)
+    .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) =>
+      showPaused(output, await client.topics.pause(name, { ...call, ...options })),
+    );
+}
+
+export function addResume(topic: RrmqCommand): void {
+  topic
+    .command('resume <topic>')
+    .description('Resume a paused topic or key')
+    .choice('--only <what>', 'Only resume publishing or receiving (default: both)', SIDES)
+    .addOption(new Option('--key <key>', 'Only resume this key').conflicts('only'))
+    .details(`
+Resuming a topic leaves its paused keys paused. \`rrmq topic show\` lists them.
+
+Examples:
+  $ rrmq topic resume orders
+  $ rrmq topic resume orders --key acme`)
+    .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) =>
+      showPaused(output, await client.topics.resume(name, { ...call, ...options })),
+    );
+}
+
+function showPaused(output: Output, paused: Paused): Promise<void> {
+  const active = output.wording({ table: 'active', plain: 'goes on' });
+  const keys = { title: 'paused keys', text: ({ keyCount }: Paused) => String(keyCount) };
+  return output.record(paused, [
+    { title: 'publishing', text: ({ publishing }) => (publishing ? 'paused' : active) },
+    { title: 'receiving', text: ({ receiving }) => (receiving ? 'paused' : active) },
+    ...(paused.keyCount === undefined ? [] : [keys]),
+  ]);
+}
+
+export function pausedText(paused: Paused): string | undefined {
+  const sides =
+    paused.publishing && paused.receiving ? ['yes'] : SIDES.filter((side) => paused[side]);
+  const { keyCount } = paused;
+  const keys = keyCount === undefined ? [] : [`${keyCount} key${keyCount === 1 ? '' : 's'}`];
+  return [...sides, ...keys].join(', ') || undefined;
+}
+
+/** JSON output lists all keys. */
+const KEYS_SHOWN_MAX = 20;
+
+export const pausedKeyFacts = ({ keys = [] }: Paused): Facts =>
+  keys
+    .slice(0, KEYS_SHOWN_MAX)
+    .map(({ key, since, until }) => [
+      'paused key',
+      `${JSON.stringify(key)} ${until === undefined ? `since ${since}` : `by a handler until ${until}`}`,
+    ]);
