@@ -2,9 +2,6 @@
  * Remembers that a limit has just held a topic's backlog. Between an ack and the next receive, a topic looks as if it
  * lacked workers, although the same limit is reached again a moment later.
  */
-import { deliverableIn } from '../state/limits/delivery-limits.ts';
-import type { QueueState } from '../state/queue-state.ts';
-import type { Topic } from '../state/topics/topic.ts';
 import type { LimitKind } from '../views/queue-view.ts';
 
 /** A worker with a free slot receives the next job well within this time. */
@@ -37,23 +34,4 @@ export class RecentLimit {
     if (this.#kind !== 'keys') return this.#kind;
     return now - this.#keyRateAt < RECENT_MS ? 'key-rate' : 'key-concurrency';
   }
-}
-
-/** Records the limit that keeps all ready messages from starting, if one does. Call this when that may change. */
-export function noteLimit(state: QueueState, topic: Topic): void {
-  const { ready, leases, settings, recentLimit } = topic;
-  const { count } = ready;
-  if (count === 0) return;
-  if (ready.available(1) === 0) recentLimit.note('keys', state.at, count);
-  else if (leases.size >= Math.min(settings.concurrency ?? Infinity, settings.limits.maxInFlight))
-    recentLimit.note('concurrency', state.at, count);
-  else if (settings.rate !== undefined && deliverableIn(topic, state) <= 0)
-    recentLimit.note('rate', state.at, count);
-}
-
-/** Call this before a key's token bucket is refilled. */
-export function noteKeyRefill(state: QueueState, topic: Topic, key: string): void {
-  if (topic.ready.keys.counts.blockedCount === 0 || !topic.keyRates.find(key)?.waits) return;
-  topic.recentLimit.noteKeyRate(state.at);
-  noteLimit(state, topic);
 }
