@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 from collections import Counter
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from datetime import date
 from typing import Any
 
@@ -195,3 +195,56 @@ async def test_a_call_that_was_recorded_as_single_steps_repeats_no_child(
     async_topic.start(handle_async) if is_async else topic.start(handle)
     first, failure, *rest = await async_topic.wait_for(id, timeout=TIMEOUT)
     assert (first, rest, sorted(seen)) == ("0", ["2", "3"], [0, 1, 2, 3]) and "refused" in failure
+
+
+def test_children_that_need_the_key_of_their_parent_can_exceed_the_room_in_its_topic(
+    cluster: Cluster, client: rrmq.Client
+) -> None:
+    small = client.topic(cluster.create_topic(limits={"maxMessages": 3}))
+    seen: list[int] = []
+
+    def handle(job: rrmq.Job) -> object:
+        if job.body is None:
+            return job.call_many("cells", small, range(7), inherit=True)
+        seen.append(job.body)
+        return job.body
+
+    small.start(handle)
+    assert small.publish_and_wait(key="acme", timeout=TIMEOUT) == seen == list(range(7))
+
+
+def test_another_worker_publishes_the_remaining_children(
+    cluster: Cluster, client: rrmq.Client, topic: rrmq.Topic
+) -> None:
+    small = client.topic(cluster.create_topic(limits={"maxMessages": 5}))
+    seen: list[int] = []
+
+    def answer(job: rrmq.Job[int]) -> int:
+        seen.append(job.body)
+        return job.body
+
+    def handle(job: rrmq.Job) -> object:
+        return job.call_many("cells", small, range(12))
+
+    id = topic.publish().id
+    with topic.start(handle):
+        until(lambda: small.count() == 5)
+    assert topic.message(id).children == rrmq.ChildCounts(total=12, completed=0, failed=0)
+    small.start(answer)
+    topic.start(handle)
+    assert topic.wait_for(id, timeout=TIMEOUT) == seen == list(range(12))
+    assert topic.message(id).failures == 0
+
+
+@pytest.mark.parametrize("return_exceptions", [False, True])
+def test_a_result_beyond_the_limit_never_looks_like_a_failed_child(
+    monkeypatch: pytest.MonkeyPatch, return_exceptions: bool
+) -> None:
+    monkeypatch.setattr("rrmq.testing._children.CHILD_RESULTS_BYTES_MAX", 10)
+
+    def handle(job: rrmq.Job) -> None:
+        with suppress(Exception):
+            job.call_many("cells", "cells", range(3), return_exceptions=return_exceptions)
+
+    outcome = run_handler(handle, children={"cells": "text"})
+    assert (outcome.state, outcome.failures) == ("dead", 1) and "cannot be recorded" in str(outcome.reason)

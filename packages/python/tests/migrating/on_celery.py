@@ -370,10 +370,9 @@ def combine(side: CelerySide) -> object:
 
 @row("Handle a failed parallel task")
 def combine_with_failure(side: CelerySide) -> object:
-    try:
-        return celery.chord([add.s(1, 1), add.s(1, None)])(total.s()).get(timeout=TIMEOUT)
-    except celery.exceptions.ChordError:
-        return "failed"
+    result = celery.chord([add.s(1, 1), add.s(1, None)])(total.s())
+    until(result.ready)
+    return "failed" if isinstance(result.result, celery.exceptions.ChordError) else repr(result.result)
 
 
 @task()
