@@ -70,7 +70,7 @@ const ENGINE = [
 
   // Large data and slow connections
   'packages/http-server/test/{fast-http,slow-clients,transfers,v1-backup,v1-large-results,wait-costs}',
-  'packages/queue/test/{backlog,bounded-reads,deleted-topics,entry-budget,job-footprint,store-compactor}',
+  'packages/queue/test/{backlog,bounded-reads,deleted-topics,entry-budget,job-footprint,store-compactor,wide-calls}',
   'packages/queue/test/semantics/{dead-letters,durable-steps,key-review,settling,step-records,time}',
 ];
 

@@ -65,7 +65,7 @@ const PAGES: readonly Page[] = [
     file: 'steps.md',
     title: 'Durable steps',
     tag: 'Steps',
-    operations: /^(?:recordStepBatch|getStepChanges|resumeJob)$/,
+    operations: /^(?:recordStepBatch|getStepChanges|resumeJob|addChildren|listChildren)$/,
   },
   { file: 'flows.md', title: 'Flows', tag: 'Flows' },
   { file: 'subscriptions.md', title: 'Subscriptions', tag: 'Subscriptions' },

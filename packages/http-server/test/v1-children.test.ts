@@ -112,6 +112,15 @@ describe('the list of children', () => {
     expect((await listChildren(t)).nextCursor).toBe(String(4_194_304 / LARGE_RESULT_BYTES_MAX));
   });
 
+  it('is still there when its job has failed into a dead-letter topic', async () => {
+    await using t = await JobCalls.start({ deadLetterTo: { topic: 'failed' } });
+    await callMany(t, 1);
+    await t.complete('a', 'mails');
+    await t.fail();
+    expect(await t.get(JOB)).toMatchObject({ topic: 'failed' });
+    expect((await listChildren(t)).children).toMatchObject([{ result: 'a' }]);
+  });
+
   it('needs the name of a step', async () => {
     await using t = await JobCalls.start();
     await callMany(t, 1);

@@ -35,6 +35,7 @@ async function withCompleted(node: NodeUnderTest): Promise<void> {
 
 const job = { id: '1-1' };
 const child = { ...CALL, message: { topic: 'orders', body: 'long' } };
+const page = { token, name: 'all', topic: 'orders', from: 0, messages: [{ body: 'long' }] };
 const withJob = (node: NodeUnderTest) => new JobCalls(node).publish();
 
 async function leaseJob(node: NodeUnderTest): Promise<string> {
@@ -97,7 +98,7 @@ export const jobSamples = {
   resumeJob: { body: { token }, lease: suspendJob },
   listSteps: { params: job, prepare: withSteps },
   addChildren: {
-    body: { token, name: 'all', topic: 'orders', from: 0, messages: [{ body: 'long' }] },
+    body: page,
     lease: withCalls,
   },
   listChildren: { params: job, query: 'step=all', prepare: withCalls },
@@ -255,10 +256,10 @@ export const jobTrials: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   listSteps: unknownMessage,
   addChildren: {
     ...refusals(),
-    'unknown-target': { body: { topic: 'mails' } },
+    'unknown-target': { body: { ...page, topic: 'mails' } },
     'lease-lost': { prepare: (node) => new JobCalls(node).advance(30_000) },
     cancelled: { prepare: (node) => new JobCalls(node).ok('DELETE', JOB) },
-    'step-conflict': { body: { from: 1 } },
+    'step-conflict': { body: { ...page, from: 1 } },
   },
   listChildren: { ...unknownMessage, 'unknown-step': { query: 'step=other' } },
   sendSignal: {

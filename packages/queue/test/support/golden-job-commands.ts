@@ -604,6 +604,27 @@ const version25: Row[] = [
 /** The commands and flags of cluster version 26. Add rows but never change one. */
 const version26: Row[] = [
   [
+    'record-steps with a new and a recorded calls step',
+    `01 29 0000 ${LEASE_HEX} 02000000 00 01000000 61 04 01 01000000 75 03000000 01 09000000 00 01000000 62 04 00`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [
+        {
+          name: 'a',
+          kind: 'calls',
+          children: { topic: 'u', total: 3, settle: true, largestBytes: 9 },
+        },
+        { name: 'b', kind: 'calls' },
+      ],
+    },
+  ],
+  [
+    'add-children',
+    `01 33 0100 ${LEASE_HEX} 01000000 61 01000000 75 05000000 01000000 00000000 ${CONTENT} 02000000`,
+    { kind: 'add-children', ...LEASE, step: 'a', to: 'u', from: 5, messages: [message], part: 2 },
+  ],
+  [
     'publish a recovered job',
     '01 02 0800 01000000 74 01000000 00000000 00000000 01000000 61 03 00 00',
     {

@@ -18,6 +18,7 @@ import { someMovingSettings } from './some-moves.ts';
 import { RAISE, withSmallBudget } from './some-upgrades.ts';
 
 const KEYED = { ...URGENT, key: 'k' };
+const SEQUENCES = [1, 2, 3, 4, 5, 6, 7, 8, 9];
 const CALLS = { kind: 'calls', name: 'all' } as const;
 
 const someChild = fc.constantFrom<NewMessage>(
@@ -74,7 +75,7 @@ const someRedrive: fc.Arbitrary<Act[]> = fc
     {
       kind: is('redrive'),
       topic: someTopic,
-      sequences: fc.constantFrom([1], [1, 2, 3, 4, 5, 6, 7, 8, 9]),
+      sequences: fc.constantFrom([1], SEQUENCES),
     },
     { requiredKeys: ['kind', 'topic'] },
   )
@@ -122,6 +123,49 @@ const someCall: fc.Arbitrary<Act[]> = fc.constantFrom('t', 'u', 'u').chain((to) 
     ]),
 );
 
+/** The children finish, the parent dies of their failures, and an operator repairs or ends the call in one of several ways. */
+const someRound = (to: string): fc.Arbitrary<Act[]> =>
+  fc
+    .tuple(
+      fc.array(fc.constantFrom('ack', 'reject'), { minLength: 2, maxLength: 7, size: 'max' }),
+      fc.constantFrom(false, false, true),
+      fc.oneof(
+        { weight: 4, arbitrary: fc.constant(run({ kind: 'redrive', topic: 't' })) },
+        fc.constantFrom(
+          run({ kind: 'redrive', topic: to }),
+          run({ kind: 'redrive', topic: 't', sequences: SEQUENCES, fromStep: CALLS.name }),
+          run({ kind: 'redrive', topic: 't', sequences: [1], fromStep: CALLS.name }),
+          run({ kind: 'purge', topic: to, state: 'dead' }),
+          run({ kind: 'cancel-flow', flow: 1 }),
+          run({ kind: 'delete-topic', topic: to }),
+        ),
+      ),
+      fc.constantFrom(0, 2, 9, 9),
+    )
+    .map(([actions, isCaught, repair, advances]) => [
+      ...actions.flatMap((action) => [...work(to, action), ADVANCE]),
+      receive('t'),
+      record('t', [{ ...CALLS, failure: { error: '{}', reason: '', isCaught } }]),
+      settle('t', 'reject'),
+      repair,
+      ...Array.from({ length: advances }, () => ADVANCE),
+      receive('t'),
+      record('t', [CALLS], true),
+    ]);
+
+const someRepairedCall: fc.Arbitrary<Act[]> = fc
+  .constantFrom('t', 'u')
+  .chain((to) =>
+    fc
+      .tuple(somePublishing('t', to), fc.array(someRound(to), { minLength: 1, maxLength: 3 }))
+      .map(([publishing, rounds]) => [
+        publish('t', KEYED),
+        receive('t'),
+        ...publishing,
+        ...rounds.flat(),
+      ]),
+  );
+
 const someSettings: fc.Arbitrary<TopicSettings> = fc.oneof(
   someMovingSettings,
   fc.constantFrom(
@@ -132,7 +176,11 @@ const someSettings: fc.Arbitrary<TopicSettings> = fc.oneof(
   ),
 );
 
-export const someWideCalls: fc.Arbitrary<Step[]> = withTopics(someCall, 3, someSettings);
+export const someWideCalls: fc.Arbitrary<Step[]> = withTopics(
+  fc.oneof(someCall, someRepairedCall),
+  2,
+  someSettings,
+);
 
 export const someWideHistories: fc.Arbitrary<Step[]> = fc.oneof(
   someWideCalls.map((steps) => [RAISE, ...steps]),

@@ -1,6 +1,6 @@
 // Publishes and lists the children of a `calls` step.
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import { type Command, commandFeature } from '@rrmq/queue';
+import { type Command, type QueueView, commandFeature } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { checkTransfer } from '../../access/transfers.ts';
 import { storedText } from '../../json/job-text.ts';
@@ -60,6 +60,16 @@ function addChildren(call: Call, { topic, body }: Input<'addChildren'>): MaybeRe
 /** A page of children ends after this many bytes. */
 const PAGE_BYTES = 4_194_304;
 
+/** Finds a step of the job's current handler. A job in a dead-letter topic also has the steps of its own handler. */
+const findCall = (
+  flows: QueueView['flows'],
+  flow: number,
+  topic: string,
+  name: string,
+): number | undefined =>
+  flows.findCall(flow, topic, name) ??
+  flows.findCall(flow, flows.find(flow)?.homeTopic ?? topic, name);
+
 function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Reply {
   const { flows } = call.node.queue;
   const { stepName, pageCursor } = query;
@@ -70,7 +80,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
   const found = findJob(call, topic);
   if (found instanceof ErrorReply) return found;
   const { ownFlow: flow } = found.peeked;
-  const position = flow === undefined ? undefined : flows.findCall(flow, found.topic, stepName);
+  const position = flow === undefined ? undefined : findCall(flows, flow, found.topic, stepName);
   if (flow === undefined || position === undefined)
     return new ErrorReply(
       'unknown-step',

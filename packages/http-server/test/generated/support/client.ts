@@ -1,5 +1,5 @@
 import { type V1Endpoint, v1Endpoints } from '@rrmq/contract';
-import { deliveriesOf, tokenOfPart } from '@rrmq/contract/internal';
+import { type StepUpdateBody, deliveriesOf, tokenOfPart } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 import type { Answer } from '../../support/node-under-test.ts';
 import type { Listing } from './contents.ts';
@@ -76,6 +76,8 @@ export class Client {
   #held: Lease[] = [];
   /** The leases that have ended with a suspension, newest first. */
   readonly #suspended: Lease[] = [];
+  /** The latest `calls` step of each topic. */
+  readonly #calls = new Map<string, { token: unknown; name: string; total: number }>();
   /** The IDs of all messages that have existed. */
   readonly #ids = new Set<string>();
   /** Values from earlier responses, newest first. */
@@ -100,6 +102,7 @@ export class Client {
     const [params, query, headers] = [texts(step.params), texts(step.query), texts(step.headers)];
     if (Object.keys(params).length < Object.keys(step.params).length) return undefined;
     const body = (this.#fill(step.body, draft) ?? {}) as Json;
+    if (operationId === 'addChildren' && !this.#aimAtCall(draft.topic, body)) return undefined;
     if (draft.leases.size > 0 && draft.leases.size < step.leasesMin) return undefined;
     const search = new URLSearchParams(query).toString();
     const filled = path.replaceAll(/\{(\w+)\}/g, (_, name: string) => params[name] ?? '');
@@ -126,6 +129,9 @@ export class Client {
       for (const each of response.messages ?? []) this.#hold(topic, each);
     const lease = this.leases.get(String(body['token']));
     if (lease !== undefined && response.suspended === true) this.#suspended.unshift(lease);
+    const steps = operationId === 'recordSteps' ? (body['steps'] as StepUpdateBody[]) : [];
+    for (const { name, children: { total = 0 } = {} } of steps)
+      if (total > 0) this.#calls.set(topic, { token: body['token'], name, total });
     if (operationId === 'resumeJob' && response.token !== undefined)
       this.#hold(topic, { token: response.token });
     if (operationId === 'publishFlow') this.#add('flows', response.id);
@@ -165,6 +171,15 @@ export class Client {
       leases.push({ topic, token: tokenOfPart(batch, { first: at, last: at }), ids: [each] });
     for (const lease of leases) this.leases.set(lease.token, lease);
     this.#held.unshift(...leases);
+  }
+
+  /** Makes a request publish children of the latest `calls` step of a topic. Returns false if there is none. */
+  #aimAtCall(topic: unknown, body: Json): boolean {
+    const { total = 0, ...step } = this.#calls.get(String(topic)) ?? {};
+    const from = Number(body['from']) % total;
+    const messages = (body['messages'] as unknown[]).slice(0, total - from);
+    Object.assign(body, step, { from, messages });
+    return total > 0;
   }
 
   /** Replaces placeholders, and omits the fields and items that have no value. */
