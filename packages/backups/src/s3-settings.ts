@@ -1,6 +1,4 @@
 // Configures the AWS SDK where its defaults do not suit backups or the stores other than Amazon's.
-import type { LookupFunction } from 'node:net';
-import type { checkServerIdentity } from 'node:tls';
 import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import {
@@ -9,9 +7,9 @@ import {
   loadConfig,
 } from '@smithy/core/config';
 import { LocationError } from './location.ts';
-import { S3Transport } from './s3-transport.ts';
+import { S3Transport, type TransportOptions } from './s3-transport.ts';
 
-export interface S3Options {
+export interface S3Options extends TransportOptions {
   /**
    * The source of the access key, the region and the endpoint. For anything that it lacks, such as
    * a profile or a role, the AWS SDK reads `process.env`.
@@ -19,9 +17,6 @@ export interface S3Options {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Ends all requests, which then reject with the signal's reason. */
   readonly signal: AbortSignal;
-  readonly stallMs?: number;
-  readonly lookup?: LookupFunction;
-  readonly checkServerIdentity?: typeof checkServerIdentity;
 }
 
 type ReadVariable = (name: string) => string | undefined;

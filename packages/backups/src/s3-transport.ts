@@ -2,12 +2,13 @@
 // takes, and it would encrypt a whole part in one turn of the event loop.
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
+import type { LookupFunction } from 'node:net';
 import { Readable } from 'node:stream';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
+import type { checkServerIdentity } from 'node:tls';
 import { HttpRequest, HttpResponse } from '@smithy/core/protocols';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
 import { STALL_MS } from './location.ts';
-import type { S3Options } from './s3-settings.ts';
 
 /** Completing an upload may take this many stall timeouts, which is 10 minutes by default. */
 const SLOW_FACTOR = 20;
@@ -38,12 +39,18 @@ export class ConnectionError extends Error {
   }
 }
 
+export interface TransportOptions {
+  readonly stallMs?: number;
+  readonly lookup?: LookupFunction;
+  readonly checkServerIdentity?: typeof checkServerIdentity;
+}
+
 type Handle = NodeHttpHandler['handle'];
 
 export class S3Transport extends NodeHttpHandler {
   readonly #stallMs: number;
 
-  constructor({ stallMs = STALL_MS, lookup, checkServerIdentity }: Omit<S3Options, 'environment'>) {
+  constructor({ stallMs = STALL_MS, lookup, checkServerIdentity }: TransportOptions) {
     const agent = { keepAlive: true, keepAliveMsecs: KEEPALIVE_MS, ...(lookup && { lookup }) };
     super({
       httpAgent: new HttpAgent(agent),

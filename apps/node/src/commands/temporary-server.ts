@@ -7,7 +7,6 @@ import { createInterface } from 'node:readline';
 import { setTimeout } from 'node:timers/promises';
 import { formatReport } from '@rrmq/backups';
 import { NodeRandom, newInstanceId, nodeId } from '@rrmq/raft';
-import { stopClockUntilResume } from '../backups/stopped-clock.ts';
 import { type RunningNode, startNode } from '../compose.ts';
 import { untilServing } from '../embedded/embedded-node.ts';
 import { readManifest } from '../manifest.ts';
@@ -21,6 +20,7 @@ import { readSecrets } from '../settings/secrets.ts';
 import { resolveSettings } from '../settings/settings.ts';
 import { explainFailure } from '../storage/explain-failure.ts';
 import { claimScratchDirectory } from './scratch-directory.ts';
+import { stopClockUntilResume } from './stopped-clock.ts';
 
 const IP = '127.0.0.1';
 
