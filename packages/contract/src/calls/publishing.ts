@@ -4,6 +4,7 @@ import { BYTES_CODING } from '../http/bytes-coding.ts';
 import type { V1Endpoint } from '../http/endpoint.ts';
 import { findDedupConflict } from '../messages/dedup-conflict.ts';
 import { type OptionContext, optionFields } from '../messages/message-options.ts';
+import { describeShortTtl } from '../messages/short-ttl.ts';
 import {
   anyBoolean,
   anyString,
@@ -352,10 +353,6 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
     ],
   },
 } as const satisfies Record<string, V1Endpoint>;
-
-/** Explains why a time to live is too short. The text continues a sentence that starts with the name of the option. */
-export const describeShortTtl = (delayMs: number): string =>
-  `must be longer than the delay of ${delayMs} ms, or the job would expire before it is due. A job's own time to live includes its delay`;
 
 function findFieldConflict(message: {
   readonly body?: unknown;

@@ -74,7 +74,6 @@ export {
   partlyPublishedSchema,
   publishManySchema,
   publishedSchema,
-  describeShortTtl,
 } from '../calls/publishing.ts';
 export {
   type DeliveryBody,
@@ -135,6 +134,7 @@ export { describeCascade, sumCascades } from '../responses/cascades.ts';
 export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';
 export { crc32 } from '../crc32/index.ts';
 export { findDedupConflict } from '../messages/dedup-conflict.ts';
+export { describeShortTtl } from '../messages/short-ttl.ts';
 export { defaultBurst, hasDeliveryLimits } from '../topics/delivery-limits.ts';
 export { durationText, readDuration, readRate } from '../text/durations.ts';
 export { type Access, REPEAT_AGE_MS_MAX, type RepeatRule, repeatRuleOf } from '../http/endpoint.ts';
