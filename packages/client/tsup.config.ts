@@ -12,6 +12,7 @@ import {
   type Plugin,
   computedFiles,
   lateFiles,
+  latePackage,
   sourceFiles,
 } from '../../scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
@@ -44,6 +45,9 @@ const realTimers: Plugin = {
     });
   },
 };
+
+/** Only got's cache uses this package, which throws on load if an application compiles it for a target before ES2018. */
+const lateGetStream = latePackage('get-stream', ['getStreamAsBuffer']);
 
 /** Shrinks the web build, because SWC inlines constants that esbuild keeps and drops the code that they disable. */
 const compression = (
@@ -92,7 +96,7 @@ const node = {
   esbuildPlugins: [
     computedFiles,
     sourceFiles,
-    lateFiles({ plugins: [realTimers, licenseNotices], shared: [TIMERS] }),
+    lateFiles({ plugins: [lateGetStream, realTimers, licenseNotices], shared: [TIMERS] }),
     licenseNotices,
   ],
 } satisfies Options;

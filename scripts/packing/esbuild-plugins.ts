@@ -118,3 +118,20 @@ export const sourceFiles: Plugin = {
     });
   },
 };
+
+/** Runs a bundled package only when one of the exports in `names` is first used. */
+export const latePackage = (name: string, names: readonly string[]): Plugin => ({
+  name: `late ${name}`,
+  setup(build) {
+    const namespace = `late-${name}`;
+    build.onResolve({ filter: new RegExp(`^${name}$`), namespace: 'file' }, ({ resolveDir }) => ({
+      path: name,
+      namespace,
+      pluginData: resolveDir,
+    }));
+    build.onLoad({ filter: /./, namespace }, ({ pluginData }) => ({
+      contents: defer(names, `require('${name}')`),
+      resolveDir: String(pluginData),
+    }));
+  },
+});

@@ -66,6 +66,8 @@ async function runWorker(worker: Worker): Promise<{ stdout: string; stderr: stri
       });
       await topic.waitFor(id);
       console.log(runs + ' run, ' + (await topic.message(id)).history.length + ' failures');
+      // This call loads got and Zod, which must survive the compiler too.
+      await client.topics.purge('${name}');
       await client.close();
     })();`;
   const outfile = cluster.folder.file(`${name}.${compiler?.format === 'cjs' ? 'cjs' : 'mjs'}`);
