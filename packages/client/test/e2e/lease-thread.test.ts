@@ -87,7 +87,7 @@ const RAN_ONCE = { stdout: '1 run, 0 failures\n', stderr: '' };
 const SET_CA = `import tls from 'node:tls';
   tls.setDefaultCACertificates([${JSON.stringify(testCertificate)}]);`;
 
-const itIf = (isPossible: boolean) => (isPossible ? it : it.skip);
+const describeIf = (isPossible: boolean) => (isPossible ? describe : describe.skip);
 
 describe('the lease thread keeps the lease of a blocking handler', () => {
   it.each<BuildOptions>([
@@ -109,24 +109,25 @@ describe('the lease thread keeps the lease of a blocking handler', () => {
     expect(await runWorker({ url: secureUrl, env })).toEqual(RAN_ONCE);
   });
 
-  for (const flag of ['--use-system-ca', '--use-openssl-ca'])
-    itIf(process.platform === 'linux' && process.allowedNodeEnvironmentFlags.has(flag))(
-      `with ${flag}`,
-      async () => {
+  for (const flag of ['--use-system-ca', '--use-openssl-ca']) {
+    const isKnown = process.platform === 'linux' && process.allowedNodeEnvironmentFlags.has(flag);
+    describeIf(isKnown)(`with ${flag}`, () => {
+      it("and a CA in the machine's store", async () => {
         const worker = { command: [process.execPath, flag], env: { SSL_CERT_FILE: caFile } };
         expect(await runWorker({ url: secureUrl, ...worker })).toEqual(RAN_ONCE);
-      },
-    );
-
-  itIf('setDefaultCACertificates' in tls)('with tls.setDefaultCACertificates', async () => {
-    expect(await runWorker({ url: secureUrl, setUp: SET_CA })).toEqual(RAN_ONCE);
-  });
-
-  for (const [runtime, ...args] of [['bun'], ['deno', 'run', '--allow-net', '--allow-sys']]) {
-    const program = findProgram([runtime ?? '']);
-    itIf(program !== undefined)(`with tls.setDefaultCACertificates in ${runtime}`, async () => {
-      const command = [program ?? '', ...args];
-      expect(await runWorker({ url: secureUrl, setUp: SET_CA, command })).toEqual(RAN_ONCE);
+      });
     });
   }
+
+  for (const [runtime, program, ...args] of [
+    ['Node.js', 'setDefaultCACertificates' in tls ? process.execPath : undefined],
+    ['Bun', findProgram(['bun'])],
+    ['Deno', findProgram(['deno']), 'run', '--allow-net', '--allow-sys'],
+  ] as const)
+    describeIf(program !== undefined)(`in ${runtime}`, () => {
+      it('with tls.setDefaultCACertificates', async () => {
+        const command = [program ?? '', ...args];
+        expect(await runWorker({ url: secureUrl, setUp: SET_CA, command })).toEqual(RAN_ONCE);
+      });
+    });
 });

@@ -208,7 +208,7 @@ class LeaseWatch {
     const now = performance.now();
     const unextendedMs = Math.min(this.#beatAge.measure(now), now - this.#succeededMs);
     if (unextendedMs >= this.#leases.leaseMs * ENDANGERED_SHARE)
-      parentPort?.postMessage({ reason } satisfies ThreadFailure);
+      parentPort?.postMessage({ reason } satisfies ThreadFailure, []);
   }
 }
 
