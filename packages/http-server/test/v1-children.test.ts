@@ -14,8 +14,7 @@ const announce = (t: JobCalls, token: string, fields: object, head?: object): Pr
 function add(
   t: JobCalls,
   token: string,
-  from: number,
-  count: number,
+  [from, count]: readonly [from: number, count: number],
   head?: object,
 ): Promise<Json> {
   const messages = Array.from({ length: count }, (_, at) => ({ body: from + at }));
@@ -28,7 +27,7 @@ async function callMany(t: JobCalls, total: number, fields: object = {}): Promis
   const token = await leaseNew(t);
   await announce(t, token, { total, ...fields });
   for (let from = 0; from < total; from += 1000)
-    await add(t, token, from, Math.min(total - from, 1000));
+    await add(t, token, [from, Math.min(total - from, 1000)]);
   expect(await t.record(token, [CALLS], SUSPEND)).toMatchObject({ suspended: true });
 }
 
@@ -42,7 +41,11 @@ describe('a calls step', () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);
     await announce(t, token, { total: 3 });
-    const pages = [await add(t, token, 2, 1), await add(t, token, 0, 2), await add(t, token, 1, 2)];
+    const pages = [
+      await add(t, token, [2, 1]),
+      await add(t, token, [0, 2]),
+      await add(t, token, [1, 2]),
+    ];
     expect(pages).toEqual([{ published: 0 }, { published: 2 }, { published: 3 }]);
     const first = await t.receive('mails');
     expect(first).toMatchObject({ body: 0, flow: { step: 'all', index: 0 } });
@@ -89,7 +92,7 @@ describe('a calls step', () => {
   it('is refused until the upgrade is finalized', async () => {
     await using t = await JobCalls.start({}, {}, FEATURES.wideCalls - 1);
     const token = await leaseNew(t);
-    const replies = [await announce(t, token, { total: 1 }), await add(t, token, 0, 1)];
+    const replies = [await announce(t, token, { total: 1 }), await add(t, token, [0, 1])];
     expect(replies).toMatchObject([{ code: 'member-outdated' }, { code: 'member-outdated' }]);
   });
 });
@@ -135,7 +138,7 @@ describe('a client token', () => {
     const head = await bearerOf(t.node, 'receive:orders');
     const denied = await announce(t, token, { total: 1 }, head);
     await announce(t, token, { total: 1 });
-    expect([denied, await add(t, token, 0, 1, head)]).toMatchObject([
+    expect([denied, await add(t, token, [0, 1], head)]).toMatchObject([
       { code: 'forbidden' },
       { code: 'forbidden' },
     ]);
@@ -168,7 +171,7 @@ describe('the counts of children', () => {
     const token = await leaseNew(t);
     await t.record(token, [CALL]);
     await announce(t, token, { total: CHILDREN_MAX });
-    await add(t, token, 0, 1);
+    await add(t, token, [0, 1]);
     await t.complete('sent', 'mails');
     await t.fail('mails');
     expect((await t.get(JOB))['children']).toEqual({
@@ -215,7 +218,7 @@ describe('a preview', () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);
     await announce(t, token, { total: 2 });
-    await add(t, token, 0, 2);
+    await add(t, token, [0, 2]);
     await t.settle('ack', token);
     const expected = { id: 'flow-1', cancelled: 2 };
     expect(await t.ok('DELETE', 'flows/flow-1?dryRun=true')).toEqual(expected);

@@ -112,8 +112,8 @@ export const childEndpoints = {
         query: 'step=pages',
         answer: {
           children: [
-            { index: 0, topic: 'invoices', id: '3-8', state: 'ready' },
-            { index: 1, topic: 'invoices', id: '3-9', state: 'ready' },
+            { index: 0, topic: 'invoices', id: '3-6', state: 'ready' },
+            { index: 1, topic: 'invoices', id: '3-7', state: 'ready' },
           ],
           nextCursor: null,
         },

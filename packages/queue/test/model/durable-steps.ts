@@ -2,7 +2,7 @@
 import { has } from '@rrmq/contract/features';
 import type { RecordSteps } from '../../src/commands/record-steps.ts';
 import type { ResumeJob } from '../../src/commands/resume-job.ts';
-import type { StepKey, StepUpdate } from '../../src/commands/step-update.ts';
+import type { NewChildren, StepKey, StepUpdate } from '../../src/commands/step-update.ts';
 import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '../../src/limits.ts';
 import { type TokenParts, TokenSigner, tokenWords } from '../../src/message/lease-token.ts';
 import { type QueueResult, type Refused, messageId, refused } from '../../src/results/result.ts';
@@ -30,7 +30,7 @@ import { grant } from './receiving.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
 import { leaseOf, oneByOne, rememberSettlement } from './settling.ts';
 import { checkWaits, readQueue } from './signal-queues.ts';
-import type { DurableModelStep, ModelFlow, ReferenceState } from './state.ts';
+import type { DurableModelStep, ModelCall, ModelFlow, ReferenceState } from './state.ts';
 import {
   canRun,
   enterPhase,
@@ -42,7 +42,6 @@ import {
 import { suspend } from './suspending.ts';
 import type { ReferenceTopic } from './topic.ts';
 import { deduplicate, findHolder } from './unique-jobs.ts';
-import { checkCalls, newCall } from './wide-calls.ts';
 
 interface Job {
   readonly topic: ReferenceTopic;
@@ -285,6 +284,31 @@ function admit(
     added.flatMap(({ child, duplicateOf }) => (child && !duplicateOf ? child : [])),
   );
   return 'code' in children ? children : undefined;
+}
+
+const newCall = ({ topic, total, settle }: NewChildren): ModelCall => ({
+  topic,
+  total,
+  settle,
+  children: [],
+  dead: [],
+  settled: new Map(),
+  keptReasons: new Map(),
+  hasEscaped: false,
+  needsHandler: false,
+  isAdmitting: false,
+  awaitingFrom: 0,
+});
+
+/** Refuses a new `calls` step whose topic is missing, or could never accept its largest body. */
+function checkCalls(state: ReferenceState, added: readonly StepUpdate[]): Refused | undefined {
+  for (const { topic, largestBytes } of added.flatMap(({ children }) => children ?? [])) {
+    const { limits } = state.topics.find(({ name }) => name === topic)?.settings ?? {};
+    if (limits === undefined) return { ...refused('unknown-topic'), topic };
+    if ([limits.maxMessageBytes, limits.maxBytes].some((max = Infinity) => largestBytes > max))
+      return { ...refused('message-too-large'), topic };
+  }
+  return undefined;
 }
 
 export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: Update): void {

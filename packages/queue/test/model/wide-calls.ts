@@ -1,9 +1,8 @@
 // Publishes the children of a `calls` step. See `docs/internals/queue-rules.md#calls-with-many-children`.
 import type { AddChildren } from '../../src/commands/add-children.ts';
-import type { NewChildren, StepUpdate } from '../../src/commands/step-update.ts';
 import { toChildPosition } from '../../src/message/child-positions.ts';
 import type { NewMessage } from '../../src/message/message.ts';
-import { type QueueResult, type Refused, messageId, refused } from '../../src/results/result.ts';
+import { type QueueResult, messageId, refused } from '../../src/results/result.ts';
 import { mustAwaitKey, waitForKey } from './admitted-children.ts';
 import { findStep, openToken } from './durable-steps.ts';
 import { NEW_STEP, followChildren, isCallStep, ownStepOf, setStatus } from './flow-steps.ts';
@@ -11,37 +10,9 @@ import { delayIn } from './new-messages.ts';
 import { addNew, admitSteps, refusalOf, scheduleIn } from './publishing.ts';
 import { inheritSchedule, noteReached } from './scheduled-jobs.ts';
 import { leaseOf } from './settling.ts';
-import type { CallStep, ModelCall, ModelStep, ReferenceState } from './state.ts';
+import type { CallStep, ModelStep, ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 import { deduplicate } from './unique-jobs.ts';
-
-export const newCall = ({ topic, total, settle }: NewChildren): ModelCall => ({
-  topic,
-  total,
-  settle,
-  children: [],
-  dead: [],
-  settled: new Map(),
-  keptReasons: new Map(),
-  hasEscaped: false,
-  needsHandler: false,
-  isAdmitting: false,
-  awaitingFrom: 0,
-});
-
-/** Refuses a new `calls` step whose topic is missing, or could never accept its largest body. */
-export function checkCalls(
-  state: ReferenceState,
-  added: readonly StepUpdate[],
-): Refused | undefined {
-  for (const { topic, largestBytes } of added.flatMap(({ children }) => children ?? [])) {
-    const { limits } = state.topics.find(({ name }) => name === topic)?.settings ?? {};
-    if (limits === undefined) return { ...refused('unknown-topic'), topic };
-    if ([limits.maxMessageBytes, limits.maxBytes].some((max = Infinity) => largestBytes > max))
-      return { ...refused('message-too-large'), topic };
-  }
-  return undefined;
-}
 
 export function addChildren(
   state: ReferenceState,

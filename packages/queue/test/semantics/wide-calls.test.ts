@@ -19,7 +19,13 @@ const announce = (t: Script, total: number, settle = false, topic = 'u') =>
   t.record('job', [{ ...CALLS, children: { topic, total, settle, largestBytes: 0 } }]);
 
 /** Sends the children from `from` up to `end`, whose texts are their indexes. Returns the published count or the error code. */
-function add(t: Script, from: number, end: number, to = 'u', fields: Partial<NewMessage> = {}) {
+function add(
+  t: Script,
+  from: number,
+  end: number,
+  options: Partial<NewMessage> & { to?: string } = {},
+) {
+  const { to = 'u', ...fields } = options;
   const messages = Array.from({ length: end - from }, (_, at) => ({
     contentType: '',
     body: `${from + at}`,
@@ -162,7 +168,7 @@ describeRules('a calls step', (start) => {
   it('fails for good with a child whose dedup ID is taken', async () => {
     const t = await leased();
     announce(t, 2);
-    add(t, 0, 2, 'u', { dedupId: 'd' });
+    add(t, 0, 2, { dedupId: 'd' });
     expect(t.flows.step(1, 1)).toMatchObject({ state: 'removed', children: { failedIndex: 1 } });
   });
 
@@ -273,7 +279,7 @@ describeRules('a calls step', (start) => {
     t.publish({ text: 'other', key: 'k' });
     setSteps(t, 2);
     announce(t, 5, false, 't');
-    add(t, 0, 5, 't', { key: 'k', delayMs: 10 });
+    add(t, 0, 5, { to: 't', key: 'k', delayMs: 10 });
     t.record('job', [CALLS], SUSPEND);
     expect(listOutcomes(t)).toEqual(['delayed', 'delayed', 'waiting', 'waiting', 'waiting']);
     t.pass(10);
@@ -290,7 +296,7 @@ describeRules('a calls step', (start) => {
     t.receive();
     t.record('second', [call('back', { key: 'k' }, 't')], SUSPEND);
     announce(t, 1, false, 't');
-    add(t, 0, 1, 't', { key: 'l' });
+    add(t, 0, 1, { to: 't', key: 'l' });
     t.record('job', [CALLS], SUSPEND);
     expect(t.receive(10)).toEqual(['back']);
   });
