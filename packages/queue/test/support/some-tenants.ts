@@ -61,9 +61,11 @@ export const someTenantSteps: fc.Arbitrary<Step[]> = fc
     fc.array(fc.nat(419), { minLength: 23, maxLength: 23 }),
     fc.array(fc.tuple(fc.nat(), somePause), { maxLength: 5 }),
   )
-  .map(([steps, draws, pauses]) =>
-    pauses.reduce(
-      (all, [at, pause]) => all.toSpliced(at % (all.length + 1), 0, pause),
-      steps.map((step, at) => ({ ...step, act: rewrite(step.act, draws[at % draws.length] ?? 0) })),
-    ),
-  );
+  .map(([steps, draws, pauses]) => {
+    const all = steps.map(({ wait, act }, at): Step => ({
+      wait,
+      act: rewrite(act, draws[at % draws.length] ?? 0),
+    }));
+    for (const [at, pause] of pauses) all.splice(at % (all.length + 1), 0, pause);
+    return all;
+  });
