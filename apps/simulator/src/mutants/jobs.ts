@@ -239,7 +239,7 @@ const BUGS: readonly Mutant[] = [
       {
         file: SETTLE,
         within: 'settleOne',
-        find: 'requeue(state, topic, lease, item.delayMs ?? 0);',
+        find: 'requeue(state, topic, lease, isPaused ? 0 : delayMs);',
         replace: 'requeue(state, topic, lease, 0);',
       },
     ],

@@ -158,7 +158,7 @@ export const LEASING_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/settle.ts',
-        find: 'requeue(state, topic, lease, item.delayMs ?? 0);',
+        find: 'requeue(state, topic, lease, isPaused ? 0 : delayMs);',
         replace:
           'requeue(state, topic, { ...lease, history: { ...history, failures: history.failures + 1 } }, 0);',
       },

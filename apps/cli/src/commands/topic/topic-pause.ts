@@ -59,12 +59,13 @@ function showPaused(output: Output, paused: Paused): Promise<void> {
   ]);
 }
 
-export function pausedText(paused: Paused): string | undefined {
+/** `note` follows the paused side, to which it applies. */
+export function pausedText(paused: Paused, note = ''): string | undefined {
   const sides =
     paused.publishing && paused.receiving ? ['yes'] : SIDES.filter((side) => paused[side]);
   const { keyCount } = paused;
   const keys = keyCount === undefined ? [] : [`${keyCount} key${keyCount === 1 ? '' : 's'}`];
-  return [...sides, ...keys].join(', ') || undefined;
+  return [...sides.map((side) => side + note), ...keys].join(', ') || undefined;
 }
 
 /** JSON output lists all keys. */

@@ -215,7 +215,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['jobs replaced', stats.replaced?.toString()],
     ['dead letters removed', stats.deadRemoved?.toString()],
     ['dead letters not copied', stats.deadCopiesLost?.toString()],
-    ['paused', `${pausedText(paused) ?? 'no'}${paused.byRestore ? ' (by a restore)' : ''}`],
+    ['paused', pausedText(paused, paused.byRestore ? ' (by a restore)' : '') ?? 'no'],
     ...pausedKeyFacts(paused),
     ['purge', purging],
     [
