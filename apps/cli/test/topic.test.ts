@@ -151,6 +151,8 @@ describe('rrmq topic pause and resume', () => {
     await real.client.topics.create('keyed');
     expect(await topic('pause', 'keyed', '--key', 'acme')).toMatch(/\nactive +active +1\n$/);
     await topic('resume', 'keyed');
+    const stdin = [JSON.stringify({ topics: { keyed: { leaseMs: 7000 } } })];
+    expect((await real.run(['apply', '-f', '-'], { stdin })).code).toBe(0);
     expect(await topic('ls')).toMatch(/keyed .* 1 key\n/);
     expect(await topic('show', 'keyed')).toMatch(/paused key +"acme" since/);
     expect((await real.run(['topic', 'pause', 'keyed', '--key', ''])).code).not.toBe(0);
