@@ -181,6 +181,7 @@ export class Values {
       ] as const;
     });
     const record = fc.record(Object.fromEntries(fields), { noNullPrototype: true });
+    if (all.includes('reopen')) return record.map(withValidReopening);
     if (group.length === 0) return record;
     return fc
       .tuple(record, fc.constantFrom(group[0], ...group))
@@ -225,6 +226,13 @@ export class Values {
     const bounds = fc.constantFrom('n'.repeat(minLength), 'x'.repeat(maxLength));
     return mixed(this.#oneOf(name, WORDS), 12, bounds, 1);
   }
+}
+
+/** Turns some failures of a step into reports that reopen it. Few random combinations of its fields allow that. */
+function withValidReopening(step: Record<string, unknown>): Record<string, unknown> {
+  const { name, error, reopen, attempt = 1, exhausted } = step;
+  const reopens = reopen !== undefined && error !== undefined && exhausted === undefined;
+  return reopens ? { name, kind: 'run', error, reopen, attempt } : step;
 }
 
 /** Returns the bounds of a number, and a few ordinary values for its unit. */

@@ -38,10 +38,13 @@ interface ChildChange {
   readonly before: StepRow | undefined;
   /** It is `undefined` for a child that is deleted, which must be the last one of its step and must not be open. */
   readonly after: StepRow | undefined;
+  /** The size of the result that the change has stored. */
+  readonly resultBytes?: number | undefined;
 }
 
 /** Stores a new, changed or deleted child, and updates its step. */
-export function changeChild(state: QueueState, id: StepId, { before, after }: ChildChange): void {
+export function changeChild(state: QueueState, id: StepId, change: ChildChange): void {
+  const { before, after, resultBytes = 0 } = change;
   const { flows } = state;
   const callId = toCallId(id);
   const step = flows.step(callId);
@@ -50,13 +53,13 @@ export function changeChild(state: QueueState, id: StepId, { before, after }: Ch
   const index = toChildIndex(id.position);
   count(call, before, -1);
   count(call, after, 1);
+  call.resultBytes += resultBytes;
   let child = after;
   if (child !== undefined && before?.status !== child.status) {
     if (before?.status === 'dead') child = leaveDead(flows, callId, call, { before, after: child });
     if (child.status === 'dead') child = enterDead(flows, callId, call, { index, child });
     if (child.status === 'live' && before !== undefined) call.redrivenAt = state.at;
     if (child.status === 'removed') call.firstRemoved ??= index;
-    if (child.hasResult) call.resultBytes += flows.result(id)?.length ?? 0;
   }
   if (child?.awaitsKey) call.awaitingFrom = Math.min(call.awaitingFrom, index);
   if (child === undefined && call.firstRemoved === index) call.firstRemoved = undefined;
@@ -111,7 +114,7 @@ function leaveDead(
   flows: Flows,
   callId: StepId,
   call: Draft,
-  { before, after }: Record<keyof ChildChange, StepRow>,
+  { before, after }: Record<'before' | 'after', StepRow>,
 ): StepRow {
   const { previous, next } = before.deadLinks ?? {};
   if (previous === undefined) call.firstDead = next;

@@ -3,7 +3,7 @@ import { fromBytes, toBytes } from '../../bytes/layout.ts';
 import { Cache } from '../../collections/cache.ts';
 import { patch } from '../../collections/patch.ts';
 import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
-import { toChildPosition } from '../../message/child-positions.ts';
+import { isChildPosition, toChildPosition } from '../../message/child-positions.ts';
 import {
   RowKind,
   endOf,
@@ -143,6 +143,23 @@ interface FlowKeys {
   readonly prefix: string;
   readonly names: string;
   readonly size: string;
+  /** The latest keys of a step and of a child. The outcome of a child uses both several times. */
+  readonly step: RecentKey;
+  readonly child: RecentKey;
+}
+
+interface RecentKey {
+  position: number;
+  key: string;
+}
+
+/**
+ * Returns whether a step is worth keeping decoded until the next flush, and equals its stored form. A function is read again
+ * for the response, and a `calls` step for each child. A child has often finished before it is flushed.
+ */
+function staysDecoded({ position }: StepId, { durable, original }: StepRow): boolean {
+  if (durable === undefined) return isChildPosition(position) && original === undefined;
+  return (durable.kind === 'run' || durable.kind === 'calls') && durable.revision !== undefined;
 }
 
 const FIRST_POSITION = u64Text(0);
@@ -345,12 +362,9 @@ export class Flows {
   updateStep(id: StepId, step: StepRow, isNew = false): void {
     if (this.#ledger.isCounted(id.flow))
       this.#chargeStep(id, isNew ? undefined : this.step(id), step);
-    // A function is read again for the response, and a `calls` step for each child. Other steps can differ from their stored form.
-    const { kind, revision } = step.durable ?? {};
-    const value =
-      (kind === 'run' || kind === 'calls') && revision !== undefined
-        ? new Decoded(STEP_ROW, step, sizeOfStep(id.position, step))
-        : toBytes(STEP_ROW, step);
+    const value = staysDecoded(id, step)
+      ? new Decoded(STEP_ROW, step, sizeOfStep(id.position, step))
+      : toBytes(STEP_ROW, step);
     this.#rows.put(this.#stepKey(id, StepPart.step), value, isNew);
   }
 
@@ -631,7 +645,14 @@ export class Flows {
   }
 
   #stepKey({ flow, position }: StepId, part: number): string {
-    return this.#keysOf(flow).prefix + u64Text(position) + u8Text(part);
+    const keys = this.#keysOf(flow);
+    if (part !== StepPart.step) return keys.prefix + u64Text(position) + u8Text(part);
+    const recent = isChildPosition(position) ? keys.child : keys.step;
+    if (recent.position !== position) {
+      recent.position = position;
+      recent.key = keys.prefix + u64Text(position) + u8Text(part);
+    }
+    return recent.key;
   }
 
   #keysOf(flow: number): FlowKeys {
@@ -644,6 +665,8 @@ export class Flows {
       prefix,
       names: prefix + FIRST_POSITION + u8Text(StepPart.names),
       size: prefix + FIRST_POSITION + u8Text(StepPart.size),
+      step: { position: -1, key: '' },
+      child: { position: -1, key: '' },
     });
   }
 }
