@@ -68,7 +68,7 @@ def run_snippet(cluster: Cluster, snippet: str) -> str:
         [sys.executable, "-c", code], env=environment, stdout=subprocess.PIPE, text=True
     )
     try:
-        if ".consume(" in snippet:
+        if re.search(r"\.consume(_batch)?\(", snippet):
             [topic] = re.findall(r'\.topic\("(.+?)"\)', snippet)
             until(lambda: marker.exists() or program.poll() is not None)
             drain(cluster, topic)

@@ -1,10 +1,16 @@
-// Mixes batches with cancels, timeouts, stops and a killed leader. Set RRMQ_SEED to try another seed.
-import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
+// Mixes batches with cancels, timeouts, stops and a killed leader, in JavaScript and in Python.
+// Set RRMQ_SEED to try another seed.
 import { expect, it } from '@jest/globals';
-import { type Delivery, type HandlerConsumer, RrmqError, connect } from '@rrmq/client';
+import { RrmqError, connect } from '@rrmq/client';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';
+import {
+  BATCH_ENGINES,
+  type BatchWorker,
+  type BatchedJob,
+  type Plan,
+  createBatchHost,
+} from '../support/batch-workers.ts';
 import { Random } from '../support/generated-handlers/random.ts';
 
 const SEED = Number(process.env['RRMQ_SEED'] ?? 1);
@@ -12,10 +18,13 @@ const WAVES = 40;
 const MAX_SIZE = 12;
 const WORKERS = 3;
 
-it(`batches lose no job, and ack only finished ones (seed ${SEED})`, async () => {
+const TITLE = `batches in %s lose no job, and ack only finished ones (seed ${SEED})`;
+
+it.each(BATCH_ENGINES)(TITLE, async (engine) => {
   const random = new Random('faults', SEED);
   await using cluster = await TestCluster.start(3);
   await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
+  using host = createBatchHost(engine, client, cluster.urls);
   await client.topics.create('jobs', {
     leaseMs: 3000,
     maxFailures: 4,
@@ -28,41 +37,36 @@ it(`batches lose no job, and ack only finished ones (seed ${SEED})`, async () =>
   const sizes: number[] = [];
   const endings = new Set<string>();
 
-  const handle = async (jobs: Delivery<number>[]): Promise<void> => {
+  const plan = (jobs: readonly BatchedJob[]): Plan => {
     sizes.push(jobs.length);
-    const [first] = jobs as [Delivery<number>];
+    const [first] = jobs as [BatchedJob];
     // A job may only use up its attempts in a batch of its own.
     if (jobs.length === 1) blamed.add(first.id);
     const choice = new Random(SEED, first.body, first.deliveries);
-    const unsettled = jobs.filter((job) => {
-      if (!choice.chance(0.15)) return true;
-      const method = choice.pick(['ack', 'nack', 'release', 'reject'] as const);
-      if (method === 'ack') finished.add(job.id);
-      if (method === 'reject') blamed.add(job.id);
-      void job[method]();
-      return false;
-    });
-    await sleep(choice.integer(0, 30));
-    const ending = choice.pick(['returns', 'returns', 'returns', 'throws', 'hangs']);
+    const settle: Plan['settle'] = {};
+    for (const { id } of jobs.filter(() => choice.chance(0.15))) {
+      settle[id] = choice.pick(['ack', 'nack', 'release', 'reject'] as const);
+      if (settle[id] === 'reject') blamed.add(id);
+    }
+    const workMs = choice.integer(0, 30);
+    const ending = choice.pick(['returns', 'returns', 'returns', 'throws', 'hangs'] as const);
     endings.add(ending);
-    if (ending === 'throws') throw new Error('The batch failed.');
-    // This handler returns after its timeout or a stop, without having done its work.
-    if (ending === 'hangs')
-      await Promise.all(
-        unsettled.map(async ({ signal }) => signal.aborted || once(signal, 'abort')),
-      );
-    else for (const { id } of unsettled) finished.add(id);
+    for (const { id } of jobs)
+      if (id in settle ? settle[id] === 'ack' : ending === 'returns') finished.add(id);
+    return { settle, workMs, ending };
   };
-  const start = (): HandlerConsumer<number> =>
-    topic.consumeBatch(handle, {
-      maxSize: random.integer(2, MAX_SIZE),
-      maxWaitMs: random.pick([0, 20, 200]),
-      concurrency: random.integer(1, 3),
-      jobTimeoutMs: 250,
-      onError: () => undefined,
-      onReceiveError: () => undefined,
-    });
-  const workers = Array.from({ length: WORKERS }, start);
+  const start = (): Promise<BatchWorker> =>
+    host.start(
+      'jobs',
+      {
+        maxSize: random.integer(2, MAX_SIZE),
+        maxWaitMs: random.pick([0, 20, 200]),
+        concurrency: random.integer(1, 3),
+        jobTimeoutMs: 250,
+      },
+      plan,
+    );
+  const workers = await Promise.all(Array.from({ length: WORKERS }, start));
 
   const ids: string[] = [];
   const cancel = async (id: string): Promise<void> => {
@@ -89,7 +93,7 @@ it(`batches lose no job, and ack only finished ones (seed ${SEED})`, async () =>
     if (action === 'pause') await workers[index]?.pause().then(() => workers[index]?.resume());
     else if (action !== 'none') {
       await workers[index]?.stop(action === 'stop' ? {} : { timeoutMs: 0 });
-      workers[index] = start();
+      workers[index] = await start();
     }
   }
   await until('all jobs have ended', async () => {

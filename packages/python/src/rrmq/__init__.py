@@ -7,9 +7,10 @@ from ._admin.workers import WorkerInfo
 from ._async import AsyncClient, AsyncTopic, connect_async
 from ._common.receipt import Receipt
 from ._consuming.async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
+from ._consuming.batches.job import AsyncBatchJob, BatchJob
 from ._consuming.dead_hook import DeadJob
 from ._consuming.job import StepContext
-from ._consuming.options import WorkerOptions
+from ._consuming.options import BatchOptions, WorkerOptions
 from ._consuming.sync_worker import Job, PolicySteps, Worker, run
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages.codec import ChildOptions, Message, MessageOptions
@@ -17,14 +18,16 @@ from ._messages.stored import ChildCounts, Failure, OpenStep, StoredMessage
 from ._steps.policy import StepPolicy
 from ._steps.tasks import RaceResult
 from ._sync import Client, Topic, connect
+from ._tasks.batches import Call
 from ._tasks.periodic import PeriodicOptions, periodic
 from ._tasks.rules import DeadCall
-from ._tasks.task import AsyncTask, Task, TopicTaskOptions
+from ._tasks.task import AsyncTask, BatchTaskOptions, Task, TopicTaskOptions
 from ._tasks.workers import start_tasks
 from ._transport.transport import ClientOptions
 from ._waiting.output_reader import OutputEvent, OutputOptions, Superseded, Truncated
 
 __all__ = [
+    "AsyncBatchJob",
     "AsyncClient",
     "AsyncJob",
     "AsyncPolicySteps",
@@ -33,6 +36,10 @@ __all__ = [
     "AsyncTopic",
     "AsyncTopics",
     "AsyncWorker",
+    "BatchJob",
+    "BatchOptions",
+    "BatchTaskOptions",
+    "Call",
     "ChildCounts",
     "ChildOptions",
     "Client",

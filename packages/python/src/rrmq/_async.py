@@ -12,12 +12,23 @@ from ._admin.jobs import JobFilter, Selection, StoredJobs, to_query
 from ._admin.schedules import AsyncSchedules
 from ._admin.topics import AsyncTopics
 from ._admin.workers import WorkerInfo, list_workers
-from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
+from ._common.call_shapes import (
+    BATCH_USAGE,
+    NO_BODY,
+    PUBLISH_USAGE,
+    START_USAGE,
+    check_id,
+    check_takes_job,
+    check_takes_jobs,
+    refuse_extra,
+)
 from ._common.durations import Duration
 from ._common.receipt import Receipt
 from ._consuming.async_worker import AsyncJob, AsyncWorker, run_async
+from ._consuming.batches.job import AsyncBatchJob
+from ._consuming.batches.limits import split_batch_options
 from ._consuming.job import current_consumer
-from ._consuming.options import WorkerOptions
+from ._consuming.options import BatchOptions, WorkerOptions
 from ._consuming.shutdown import stop_all
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
 from ._messages.stored import StoredMessage
@@ -25,11 +36,13 @@ from ._platform.loop import await_on, has_loop
 from ._platform.network import run_blocking
 from ._platform.process import refuse_main_import
 from ._publishing.producer import BaseTopic, TopicRef
-from ._tasks.task import AsyncTask, TopicTaskOptions
+from ._tasks.batches import Call
+from ._tasks.task import AsyncTask, BatchTaskOptions, TopicTaskOptions, declare_batch_task
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
 
 P = ParamSpec("P")
+R = TypeVar("R")
 T = TypeVar("T")
 
 Handler = Callable[[AsyncJob[Body]], Awaitable[Result | Exception]]
@@ -149,6 +162,16 @@ class AsyncTopic(BaseTopic[Body, Result]):
         declare: Callable[[Any], object] = partial(AsyncTask, self, given=options)
         return declare if function is None else declare(function)
 
+    def batch_task(
+        self, arguments: Callable[P, T], /, **options: Unpack[BatchTaskOptions]
+    ) -> Callable[[Callable[[list[Call[T]]], R]], AsyncTask[P, R]]:
+        """Declares a function that takes a list of calls as the only task of this topic.
+
+        `arguments` is a dataclass, a named tuple or a Pydantic model. Callers pass its fields to `enqueue`,
+        and the function gets an instance of it in each `call.args`.
+        """
+        return declare_batch_task(AsyncTask, self, arguments, options)
+
     def start(
         self,
         handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
@@ -172,6 +195,35 @@ class AsyncTopic(BaseTopic[Body, Result]):
         refuse_main_import()
         refuse_extra(extra, START_USAGE.replace("start", "consume"))
         await run_async(self.start(handler, **options))
+
+    def start_batch(
+        self,
+        handler: Callable[[list[AsyncBatchJob[Body]]], Awaitable[object]],
+        *extra: Never,
+        **options: Unpack[BatchOptions],
+    ) -> AsyncWorker:
+        """Works like `start`, but passes a list of jobs to each call of the handler.
+
+        The handler may settle single jobs. The others complete if it returns. They fail if it raises, or if
+        it returns an exception or a collection that contains one. The return value is not a result.
+        """
+        refuse_extra(extra, BATCH_USAGE)
+        check_takes_jobs(handler)
+        limits, others = split_batch_options(options)
+        worker = AsyncWorker(self, handler, others, batch=limits)
+        self._workers[worker] = os.getpid()
+        return worker
+
+    async def consume_batch(
+        self,
+        handler: Callable[[list[AsyncBatchJob[Body]]], Awaitable[object]],
+        *extra: Never,
+        **options: Unpack[BatchOptions],
+    ) -> None:
+        """Works like `consume`, but with the batches of `start_batch`."""
+        refuse_main_import()
+        refuse_extra(extra, BATCH_USAGE.replace("start", "consume"))
+        await run_async(self.start_batch(handler, **options))
 
 
 class AsyncClient:
@@ -219,8 +271,8 @@ class AsyncClient:
 def connect_async(urls: str | Sequence[str], **options: Unpack[ClientOptions]) -> AsyncClient:
     """Creates a client from a list or a comma-separated string of node URLs. It connects on first use.
 
-    Await every method except `client.topic`, `topic.start`, `job.with_policy`, `job.emit`, `job.progress`,
-    `job.publish`, `worker.resume` and `worker.set_concurrency`. Use `async for` with `topic.peek`,
-    `topic.output` and `job.signals`.
+    Await every method except `client.topic`, `topic.start`, `topic.start_batch`, `job.with_policy`,
+    `job.emit`, `job.progress`, `job.publish`, `worker.resume`, `worker.set_concurrency`, and those that
+    settle a job of a batch. Use `async for` with `topic.peek`, `topic.output` and `job.signals`.
     """
     return AsyncClient(Transport(urls, options))

@@ -12,11 +12,22 @@ from ._admin.jobs import JobFilter, Selection, StoredJobs, to_query
 from ._admin.schedules import Schedules
 from ._admin.topics import Topics
 from ._admin.workers import WorkerInfo, list_workers
-from ._common.call_shapes import NO_BODY, PUBLISH_USAGE, START_USAGE, check_id, check_takes_job, refuse_extra
+from ._common.call_shapes import (
+    BATCH_USAGE,
+    NO_BODY,
+    PUBLISH_USAGE,
+    START_USAGE,
+    check_id,
+    check_takes_job,
+    check_takes_jobs,
+    refuse_extra,
+)
 from ._common.durations import Duration
 from ._common.receipt import Receipt
+from ._consuming.batches.job import BatchJob
+from ._consuming.batches.limits import split_batch_options
 from ._consuming.job import current_consumer
-from ._consuming.options import WorkerOptions
+from ._consuming.options import BatchOptions, WorkerOptions
 from ._consuming.shutdown import blocking_for, stop_all
 from ._consuming.sync_worker import Job, Worker, run
 from ._messages.codec import Body, Message, MessageOptions, Result, TopicCodec, encode_signal
@@ -25,11 +36,13 @@ from ._platform.loop import block_on, has_loop
 from ._platform.network import run_blocking
 from ._platform.process import refuse_main_import
 from ._publishing.producer import BaseTopic, TopicRef
-from ._tasks.task import Task, TopicTaskOptions
+from ._tasks.batches import Call
+from ._tasks.task import BatchTaskOptions, Task, TopicTaskOptions, declare_batch_task
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
 
 P = ParamSpec("P")
+R = TypeVar("R")
 T = TypeVar("T")
 
 Handler = Callable[[Job[Body]], Result | Exception]
@@ -153,6 +166,16 @@ class Topic(BaseTopic[Body, Result]):
         declare: Callable[[Any], object] = partial(Task, self, given=options)
         return declare if function is None else declare(function)
 
+    def batch_task(
+        self, arguments: Callable[P, T], /, **options: Unpack[BatchTaskOptions]
+    ) -> Callable[[Callable[[list[Call[T]]], R]], Task[P, R]]:
+        """Declares a function that takes a list of calls as the only task of this topic.
+
+        `arguments` is a dataclass, a named tuple or a Pydantic model. Callers pass its fields to `enqueue`,
+        and the function gets an instance of it in each `call.args`.
+        """
+        return declare_batch_task(Task, self, arguments, options)
+
     def start(
         self,
         handler: Handler[Body, Result] | Mapping[str, Handler[Body, Result]],
@@ -180,6 +203,35 @@ class Topic(BaseTopic[Body, Result]):
         refuse_main_import()
         refuse_extra(extra, START_USAGE.replace("start", "consume"))
         run(self.start(handler, **options))
+
+    def start_batch(
+        self,
+        handler: Callable[[list[BatchJob[Body]]], object],
+        *extra: Never,
+        **options: Unpack[BatchOptions],
+    ) -> Worker:
+        """Works like `start`, but passes a list of jobs to each call of the handler.
+
+        The handler may settle single jobs. The others complete if it returns. They fail if it raises, or if
+        it returns an exception or a collection that contains one. The return value is not a result.
+        """
+        refuse_extra(extra, BATCH_USAGE)
+        check_takes_jobs(handler)
+        limits, others = split_batch_options(options)
+        worker = Worker(self, handler, others, batch=limits)
+        self._workers[worker] = os.getpid()
+        return worker
+
+    def consume_batch(
+        self,
+        handler: Callable[[list[BatchJob[Body]]], object],
+        *extra: Never,
+        **options: Unpack[BatchOptions],
+    ) -> None:
+        """Works like `consume`, but with the batches of `start_batch`."""
+        refuse_main_import()
+        refuse_extra(extra, BATCH_USAGE.replace("start", "consume"))
+        run(self.start_batch(handler, **options))
 
 
 class Client:

@@ -121,6 +121,10 @@ class Child(Observer):
         if self._roster:
             self._roster.clear(delivery, LEASED)
 
+    def note_batch(self, deliveries: Iterable[Delivery]) -> None:
+        if self._roster:
+            self._roster.mark_batch(deliveries)
+
     def note_started(self, consumer: Consumer, delivery: Delivery, *, is_new: bool) -> None:
         if self._roster:
             self._roster.start(id(consumer), delivery, consumer.find_limit(delivery))

@@ -78,7 +78,7 @@ class JobTracker:
         """Returns the number of slots per topic that a replacement must leave to the jobs of the child."""
         hung = set(self.list_hung())
         working = (each for each in self._jobs if each.has(RUNNING | LEASED) and each not in hung)
-        return Counter(self.workers[each.worker].topic for each in working)
+        return Counter({each.call: self.workers[each.worker].topic for each in working}.values())
 
     def is_kill_due(self, *, has_stopped: bool) -> bool:
         """Returns whether a hung handler must be killed now. By default, the other jobs finish first."""
@@ -107,11 +107,11 @@ class JobTracker:
         return next((each for each in self._jobs if each.has(RUNNING) and each.started_at <= cutoff), None)
 
     def list_culprits(self, late: Entry, suspects: Collection[str]) -> list[Entry]:
-        """Returns the job that has exceeded its limit, or all the jobs that may have frozen the process."""
+        """Returns the jobs of the late handler, or all the jobs that may have frozen the process."""
         # The late handler may only be waiting for the one that has frozen the process.
         if self._is_frozen and late.id not in suspects:
             return [late, *(each for each in self._jobs if each.has(RUNNING) and each != late)]
-        return [late]
+        return [late, *(each for each in self._jobs if each.call == late.call and each.token != late.token)]
 
     def is_fatal(self, culprit: Entry, *, is_hard: bool) -> bool:
         """Returns whether a kill makes the job a dead letter. The job of a hook has no lease anymore."""
@@ -148,7 +148,7 @@ class JobTracker:
         failures: dict[Entry, tuple[Kind, str]] = {}
         released = []
         for job in (each for each in self._jobs if each.has(LEASED)):
-            is_culprit = culprit is not None and job.token == culprit.token
+            is_culprit = culprit is not None and job.call == culprit.call
             if job.has(FAILED) or (is_culprit and not is_hard):
                 failures[job] = (job.limit.kind, job.limit.reason)
             elif is_culprit:

@@ -35,11 +35,13 @@ SPARED = 64
 LAST_ATTEMPT = 128
 # A timeout is not retried.
 REJECTS = 256
+# The job runs in a batch.
+BATCHED = 512
 # An entry is free without any of these flags.
 _IN_USE = LEASED | RUNNING | OVERDUE
 
 _BEAT_AT, _KEPT_AT, _USED_COUNT, _OVERDUE_COUNT = _HEADER = range(4)
-_COLUMNS = 4
+_COLUMNS = 5
 _FLAGS_START = 8 * (len(_HEADER) + _COLUMNS * ENTRIES_MAX)
 _TEXTS_START = _FLAGS_START + 2 * ENTRIES_MAX
 _BYTES = _TEXTS_START + TEXT_BYTES * ENTRIES_MAX
@@ -68,6 +70,12 @@ class Entry(NamedTuple):
     started_at: float
     timeout: float
     overdue_at: float
+    batch: float
+
+    @property
+    def call(self) -> object:
+        """Identifies the call of the handler, which the jobs of a batch share."""
+        return self.batch if self.has(BATCHED) else self.token
 
     def has(self, flags: int) -> bool:
         return self.flags & flags == flags
@@ -87,11 +95,12 @@ class Roster:
         self._header = numbers[: len(_HEADER)]
         starts = range(len(_HEADER), len(numbers), ENTRIES_MAX)
         columns = (numbers[start : start + ENTRIES_MAX] for start in starts)
-        self._leases, self._started_at, self._timeouts, self._overdue_at = columns
+        self._leases, self._started_at, self._timeouts, self._overdue_at, self._batches = columns
         self._flags = memoryview(self._memory)[_FLAGS_START:_TEXTS_START].cast("H")
         self._lock = threading.Lock()
         self._indexes: dict[Delivery, int] = {}
         self._free: list[int] = []
+        self._batch_count = 0
 
     @property
     def beat_at(self) -> float:
@@ -134,6 +143,14 @@ class Roster:
                 self._started_at[index] = monotonic()
                 flags = self._write_limit(index, limit) & ~LAST_ATTEMPT | STARTED | RUNNING
                 self._flags[index] = flags | LAST_ATTEMPT if delivery.is_last_attempt else flags
+
+    def mark_batch(self, deliveries: Iterable[Delivery]) -> None:
+        with self._lock:
+            self._batch_count += 1
+            for delivery in deliveries:
+                if (index := self._indexes.get(delivery)) is not None:
+                    self._batches[index] = self._batch_count
+                    self._flags[index] |= BATCHED
 
     def set_limit(self, delivery: Delivery, limit: TimeLimit | None) -> None:
         with self._lock:
@@ -182,7 +199,7 @@ class Roster:
         if not flags or text != self._memory[start : start + TEXT_BYTES]:
             return None
         worker, token, id, *name = text.partition(b"\0")[0].decode(errors="replace").split(" ", 3)
-        return Entry(int(worker), token, id, name[0] if name else None, flags, *times)
+        return Entry(int(worker), token, id, name[0] if name else None, flags, *times, self._batches[index])
 
     def _add(self, worker: int, delivery: Delivery) -> int | None:
         if self._free:

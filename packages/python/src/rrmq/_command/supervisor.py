@@ -193,7 +193,11 @@ class Supervisor:
         code = await self._kill(process)
         names = ", ".join(map(jobs.describe, culprits))
         limit_name = "the hard timeout" if is_hard else "the job timeout"
-        if len(culprits) == 1:
+        is_certain = all(each.call == late.call for each in culprits)
+        if is_certain and len(culprits) > 1:
+            text = "A batch exceeded %s, so process %d was killed. Its unsettled jobs fail. It had: %s"
+            log.error(text, limit_name, process.popen.pid, names)
+        elif is_certain:
             fate = " The job becomes a dead letter." if jobs.is_fatal(late, is_hard=is_hard) else ""
             text = "Job %s exceeded %s, so process %d was killed.%s"
             log.error(text, names, limit_name, process.popen.pid, fate)
@@ -205,5 +209,5 @@ class Supervisor:
             for other in self._processes:
                 other.send("suspects", ids)
         _log_interrupted(process, culprits)
-        await jobs.settle(late if len(culprits) == 1 else None, is_hard=is_hard, releases=True)
+        await jobs.settle(late if is_certain else None, is_hard=is_hard, releases=True)
         return code

@@ -13,6 +13,9 @@ NO_BODY: Any = None
 PUBLISH_USAGE = 'publish(data, name="welcome", delay=60)'
 START_USAGE = 'start(handler, concurrency=5) or start({"welcome": handler})'
 
+BATCH_USAGE = "start_batch(handler, max_size=500, max_wait=1)"
+
+_BATCHES = "batch batch_size by_key flush_every flush_interval max_size max_wait"
 _RETRIES = "autoretry_for max_retries retries retry_limit"
 _TIME_LIMITS = "expire_in job_timeout soft_time_limit time_limit timeout"
 # Without the worker command, a handler that ignores `job_timeout` would run beside its own retries.
@@ -26,6 +29,12 @@ _TASK_TIME_ADVICE = (
 
 # The names of other queues, an option that the method must have, and the advice. The first match applies.
 _ADVICE = (
+    ("batch batch_size flush_every", "max_size", "Use max_size."),
+    ("flush_interval", "max_size", "Use max_wait."),
+    ("middleware", "max_size", "Wrap the batch handler instead."),
+    ("drain idle max_waiting step_policy strict_steps", "max_size", "Durable steps do not work in a batch."),
+    (_BATCHES, "middleware", "For batches, use consume_batch or start_batch."),
+    (_BATCHES, "retry_on", "For batches, use @topic.batch_task."),
     ("autoretry_for", "retry_on", "Use retry_on."),
     ("on_failure", "retry_on", "Use on_dead."),
     ("bind", "retry_on", "Read the job from the task, as in send_receipt.job."),
@@ -101,6 +110,14 @@ def _find_problem(function: object) -> str | None:
                 "Read the data from job.body."
             )
     return None
+
+
+def check_takes_jobs(handler: object) -> None:
+    if not callable(handler) or _find_problem(handler):
+        raise TypeError(
+            "A batch handler is one function that takes a list of jobs as its only argument, "
+            f"as in def insert(jobs), but got {handler!r}."
+        )
 
 
 def check_takes_job(handler: object) -> None:

@@ -25,6 +25,9 @@ from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import AsyncSignalLoop
 from .._steps.tasks import RaceResult, TaskCaller
+from .batches.consumer import BatchConsumer
+from .batches.limits import BatchLimits
+from .batches.running import handle_batch_async
 from .completions import HookTasks, combine_hooks
 from .consumer import Consumer
 from .context import isolate
@@ -285,7 +288,7 @@ async def handle(
 
 
 class AsyncWorker:
-    """Calls a handler for each job, in a task of its own."""
+    """Calls a handler for each job or batch, in a task of its own."""
 
     def __init__(
         self,
@@ -294,6 +297,8 @@ class AsyncWorker:
         options: WorkerOptions,
         parent: Consumer | None = None,
         owner: "AsyncWorker | None" = None,
+        *,
+        batch: BatchLimits | None = None,
     ) -> None:
         require_real_threads()
         self._handler = check_handler(handler, options, is_async=True)
@@ -305,7 +310,9 @@ class AsyncWorker:
         self._context: Context = owner._context if owner else copy_context()
         settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
         hook, on_dead = combine_hooks(options), options.get("on_dead")
-        self._consumer = Consumer(
+        self._handle = handle_batch_async if batch else handle
+        create: Callable[..., Consumer] = partial(BatchConsumer, batch) if batch else Consumer
+        self._consumer = create(
             topic._transport,
             topic._codec,
             options,
@@ -377,7 +384,9 @@ class AsyncWorker:
 
     def _dispatch(self) -> None:
         while delivery := self._consumer.take(block=False):
-            work = handle(self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done)
+            work = self._handle(
+                self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done
+            )
             task = delivery.task = self._loop.create_task(work)
             self._tasks[task] = delivery
             delivery.on_interrupt = partial(self._schedule, partial(delivery.cancel_task, task))

@@ -2,7 +2,7 @@
 
 import asyncio
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from time import monotonic
 
 from .._common.contract import LEASE_MS_MIN, MESSAGES_PER_CALL_MAX
@@ -48,7 +48,8 @@ class Leases:
             raise ValueError("lease must be at least 1 second.")
         self.seconds = seconds
         self.follows_topic = seconds == math.inf
-        # The started jobs whose outcome the cluster has not confirmed yet. The lock of the slots guards them.
+        # The jobs that have started or wait for their batch, until the cluster has confirmed their outcome.
+        # The lock of the slots guards them.
         self.held: set[Delivery] = set()
         # The jobs that are being suspended. Their leases are still extended, because the cluster may refuse.
         self.suspending: set[Delivery] = set()
@@ -80,17 +81,19 @@ class Leases:
             or delivery.started_at - delivery.confirmed_at > self.seconds / 2
         )
 
-    async def announce(self, delivery: Delivery, *, has_waited: bool) -> None:
+    async def announce(self, deliveries: Sequence[Delivery], *, has_waited: bool) -> None:
         if has_waited and self._extensions:
             # An extension that is in flight would mark the job as prefetched again.
             await asyncio.wait(self._extensions)
-        if has_waited and delivery.is_interrupted:
-            return
-        delivery.is_announcing = True
-        if not await self.extend([delivery], self._transport.timeout):
-            delivery.interrupt()
-        # A slow cluster must not use up the job timeout before the handler has started.
-        delivery.started_at, delivery.is_announcing, delivery.is_announced = monotonic(), False, True
+        starting = [each for each in deliveries if not (has_waited and each.is_interrupted)]
+        for each in starting:
+            each.is_announcing = True
+        has_failed = starting and not await self.extend(starting, self._transport.timeout)
+        for each in starting:
+            if has_failed:
+                each.interrupt()
+            # A slow cluster must not use up the job timeout before the handler has started.
+            each.started_at, each.is_announcing, each.is_announced = monotonic(), False, True
 
     async def refresh(self) -> None:
         """Fetches the topic's lease duration, unless a response has reported it recently."""
@@ -117,9 +120,8 @@ class Leases:
             await ticked.wait()
             cutoff = monotonic() - CHECK_SECONDS
             with self._slots.lock:
-                due = [
-                    each for each in self._slots.running if each.started_at <= cutoff and not each.is_decided
-                ]
+                calls = (each for each in self._slots.running if each.started_at <= cutoff)
+                due = [each for call in calls for each in call.jobs if not each.is_decided]
             try:
                 for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
                     await self._check(
@@ -203,7 +205,7 @@ class Leases:
             if result["ok"]:
                 each.confirmed_at = max(each.confirmed_at, sent_at)
                 each.requested_at = max(each.requested_at, sent_at)
-                if each.is_announcing and result.get("paused"):
+                if result.get("paused") and (each.is_announcing or each.awaits_turn):
                     # The job has not started, so the worker releases it.
                     each.interrupt()
             elif not each.is_decided:

@@ -74,7 +74,8 @@ def check_middleware(items: Sequence[Middleware] | None, *, is_async: bool) -> t
     return (*(ASYNC_HOST_MIDDLEWARE if is_async else HOST_MIDDLEWARE), *(items or ()))
 
 
-def _unwrap(value: object) -> object:
+def unwrap(value: object) -> object:
+    """Returns a value, or raises it if it is an exception."""
     if isinstance(value, BaseException):
         try:
             raise value
@@ -128,7 +129,7 @@ def call_handler(middleware: Sequence[Middleware], handler: Handler, job: BaseJo
     if not middleware:
         function = _select(handler, job)
         with ending_forks():
-            return _unwrap(require_finished(function(job)))
+            return unwrap(require_finished(function(job)))
     rest = _Next(middleware[0], job)
 
     def call_next() -> object:
@@ -138,7 +139,7 @@ def call_handler(middleware: Sequence[Middleware], handler: Handler, job: BaseJo
         return rest.outcome
 
     try:
-        return _unwrap(rest.conclude(middleware[0](job, call_next)))
+        return unwrap(rest.conclude(middleware[0](job, call_next)))
     finally:
         rest.outcome = None
 
@@ -148,7 +149,7 @@ async def call_handler_async(middleware: Sequence[Middleware], handler: Handler,
     if not middleware:
         function = _select(handler, job)
         with ending_forks():
-            return _unwrap(await resolve(function(job)))
+            return unwrap(await resolve(function(job)))
     rest, has_returned = _Next(middleware[0], job), False
 
     async def run_rest() -> object:
@@ -163,7 +164,7 @@ async def call_handler_async(middleware: Sequence[Middleware], handler: Handler,
         return run_rest()
 
     try:
-        return _unwrap(rest.conclude(await middleware[0](job, call_next)))
+        return unwrap(rest.conclude(await middleware[0](job, call_next)))
     finally:
         has_returned = True
         rest.outcome = None

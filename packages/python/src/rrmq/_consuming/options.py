@@ -10,8 +10,8 @@ from .._steps.policy import StepPolicy
 Middleware = Callable[[Any, Callable[[], Any]], Any]
 
 
-class WorkerOptions(TypedDict, total=False):
-    """Options of `topic.start` and `topic.consume`.
+class _SharedOptions(TypedDict, total=False):
+    """Options of every worker.
 
     Hooks occupy no handler slot and run outside of the middleware. Up to `concurrency` calls of each hook run
     at once. In an asyncio worker, a hook can be an `async def` function.
@@ -38,6 +38,29 @@ class WorkerOptions(TypedDict, total=False):
     """
     shutdown_timeout: Duration | None
     """The time after which a stopping worker releases its running jobs. By default, there is no limit."""
+    on_completed: Callable[[Any, Any], object] | None
+    """Gets the job and its result after the cluster has confirmed the ack.
+
+    Its exceptions are only logged. A stopping worker waits for it, but a crash can skip it.
+    """
+    on_failed: Callable[[Any, BaseException], object] | None
+    """Works like `on_completed`, but gets the job and the exception of each failed attempt.
+
+    That includes `RetryLater`, `Reject` and the `TimeoutError` of `job_timeout`, but not crashes or hard
+    timeouts. If a timed-out handler keeps running under `rrmq-worker`, the hook is called before the kill,
+    and thus before the cluster has counted the failure.
+    """
+    on_dead: Callable[[Any], object] | None
+    """Gets a `DeadJob` at least once for each new dead letter, and is retried if it raises.
+
+    It reads the topic that the setting `copy_dead_to` names. If that is unset, the worker creates the topic
+    `<name>.dead` and sets it before taking a job, or stops with an error if its token may not do that.
+    """
+
+
+class WorkerOptions(_SharedOptions, total=False):
+    """Options of `topic.start` and `topic.consume`."""
+
     step_policy: StepPolicy | None
     """The retry policy of every durable step. `job.with_policy` overrides the fields that it sets.
 
@@ -75,21 +98,20 @@ class WorkerOptions(TypedDict, total=False):
     handler waits, so do not hold a transaction or a lock around such a handler. When the worker discards a
     waiting handler, `call_next()` raises a `BaseException`, and the middleware's result is ignored.
     """
-    on_completed: Callable[[Any, Any], object] | None
-    """Gets the job and its result after the cluster has confirmed the ack.
 
-    Its exceptions are only logged. A stopping worker waits for it, but a crash can skip it.
-    """
-    on_failed: Callable[[Any, BaseException], object] | None
-    """Works like `on_completed`, but gets the job and the exception of each failed attempt.
 
-    That includes `RetryLater`, `Reject` and the `TimeoutError` of `job_timeout`, but not crashes or hard
-    timeouts. If a timed-out handler keeps running under `rrmq-worker`, the hook is called before the kill,
-    and thus before the cluster has counted the failure.
-    """
-    on_dead: Callable[[Any], object] | None
-    """Gets a `DeadJob` at least once for each new dead letter, and is retried if it raises.
+class BatchShape(TypedDict, total=False):
+    """Options that decide which jobs form a batch."""
 
-    It reads the topic that the setting `copy_dead_to` names. If that is unset, the worker creates the topic
-    `<name>.dead` and sets it before taking a job, or stops with an error if its token may not do that.
+    max_size: int
+    """The maximum number of jobs in a batch, up to 1,000. The default is 100."""
+    max_wait: Duration
+    """How long the first job may wait in this worker for more jobs, up to one hour. The default is 0."""
+
+
+class BatchOptions(BatchShape, _SharedOptions, total=False):
+    """Options of `topic.start_batch` and `topic.consume_batch`.
+
+    `concurrency` counts batches, which may have 10,000 jobs together. `job_timeout` limits each call of the
+    handler, and `prefetch` is rounded down to whole batches. The hooks are called for each job.
     """

@@ -77,6 +77,10 @@ class Receiver:
         self.error: Exception | None = None
         # Whether the topic limits its concurrency or its rate.
         self.is_limited = False
+        # Whether the last request was refused because the topic is paused.
+        self.is_topic_paused = False
+        # The average size of the jobs in the last response.
+        self.bytes_each = 0
         # The jobs whose release must take effect before the next request.
         self.releasing: set[Delivery] = set()
         self._transport = transport
@@ -108,13 +112,20 @@ class Receiver:
         wanted, slots = self._count_wanted()
         if not (slots if self._polls else wanted):
             return
+        longest = wait
+        if self.is_limited:
+            # A longer poll would lease jobs for the slot that a partial batch has taken in the meantime.
+            with self._slots.lock:
+                longest = min(wait, self._slots.count_seconds_left())
+            if longest <= 0:
+                return
         may_wait = self._find_waiting() is None
         may_hold = may_wait and wait >= HOLD_SECONDS and not self.is_limited
         may_overlap = self._count_polls_max() > 1
         may_carry = self._gets_interims if may_hold else may_overlap
         acks = self._settler.lend(may_overlap=may_overlap) if may_carry else []
         # A long poll would delay the results of the acks, but a held request reports them at once.
-        poll = _Poll(wanted, slots, acks, wait if may_wait and not acks else 0, may_hold)
+        poll = _Poll(wanted, slots, acks, longest if may_wait and not acks else 0, may_hold)
         self._polls[poll] = asyncio.create_task(self._run(poll, wait))
 
     def keep_order(self, released: Delivery) -> None:
@@ -181,6 +192,7 @@ class Receiver:
             self._is_outage_logged = False
         except RrmqError as error:
             self._was_full = False
+            self.is_topic_paused = error.code == "paused"
             # An ack may be the cause. If the request itself is at fault, the next one fails too.
             if self._return_acks(poll, None):
                 return
@@ -262,7 +274,10 @@ class Receiver:
             urgent=True,
             on_interim=on_interim,
         )
-        return parse_received(response, sent_at)
+        deliveries, reply = parse_received(response, sent_at)
+        self.is_topic_paused = False
+        self.bytes_each = len(response.content) // max(len(deliveries), 1)
+        return deliveries, reply
 
     def _return_acks(self, poll: _Poll, results: list[Json] | None) -> bool:
         """Passes the carried acks back to the settler, and returns whether there were any."""

@@ -1,5 +1,6 @@
 """Decides when each received job may run, and how many jobs are worth prefetching."""
 
+import math
 import threading
 from collections import deque
 from collections.abc import Callable
@@ -65,6 +66,10 @@ class Slots:
         reserved = len(self.buffer) + requested
         is_worthwhile = reserved < free or 2 * reserved <= size
         return min(max(size - reserved, 0), MESSAGES_PER_CALL_MAX) if is_worthwhile else 0
+
+    def count_seconds_left(self) -> float:
+        """Returns how long the buffered jobs may still wait for others, which only those of a batch do."""
+        return math.inf
 
     def add(self, deliveries: list[Delivery]) -> None:
         self.buffer += deliveries

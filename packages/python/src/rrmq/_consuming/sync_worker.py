@@ -28,6 +28,9 @@ from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import SignalLoop
 from .._steps.threaded import ThreadCaller
+from .batches.consumer import BatchConsumer
+from .batches.limits import BatchLimits
+from .batches.running import handle_batch
 from .completions import HookThreads, combine_hooks
 from .consumer import Consumer
 from .context import copy_for_threads, isolate
@@ -291,7 +294,7 @@ async def _prepare(set_up: SetUp | None, dead_hook: DeadHook | None, consumer: C
 
 
 class Worker:
-    """Calls a handler for each job, in one thread per concurrency slot and one per waiting handler."""
+    """Calls a handler for each job or batch, in one thread per slot and one per waiting handler."""
 
     def __init__(
         self,
@@ -301,6 +304,8 @@ class Worker:
         parent: Consumer | None = None,
         context: Context | None = None,
         set_up: SetUp | None = None,
+        *,
+        batch: BatchLimits | None = None,
     ) -> None:
         """With `set_up`, the worker receives no job until that has finished, and stops if it raises."""
         require_real_threads()
@@ -312,8 +317,10 @@ class Worker:
         settings = parse_settings(options)
         hook, on_dead = combine_hooks(options), options.get("on_dead")
         dead_hook = DeadHook(topic.name, on_dead, self._start_companion) if on_dead else None
+        self._handle = handle_batch if batch else handle
+        create: Callable[..., Consumer] = partial(BatchConsumer, batch) if batch else Consumer
         with self._lock:
-            self._consumer = Consumer(
+            self._consumer = create(
                 topic._transport,
                 topic._codec,
                 options,
@@ -409,7 +416,7 @@ class Worker:
     def _work(self) -> None:
         while delivery := self._consumer.take(block=True):
             try:
-                self._context.copy().run(handle, self._host, self._handler, delivery, self._middleware)
+                self._context.copy().run(self._handle, self._host, self._handler, delivery, self._middleware)
             except BaseException as error:
                 self._consumer.fail_unexpectedly(delivery, error)
             finally:

@@ -2,7 +2,7 @@
 
 import logging
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import Context, copy_context
 from time import monotonic
@@ -48,17 +48,41 @@ def identify(delivery: Delivery, topic: str) -> str:
 def observing(delivery: Delivery, topic: str) -> Iterator[None]:
     """Surrounds an attempt. The caller must have a context of its own."""
     tag_events(delivery, topic)
+    _start_attempt(delivery, topic)
+    try:
+        yield
+    finally:
+        _end_attempt(delivery, topic)
+
+
+@contextmanager
+def observing_batch(deliveries: Sequence[Delivery], topic: str) -> Iterator[None]:
+    """Surrounds the attempts of a batch. Several jobs belong to several traces, so no span is active."""
+    if len(deliveries) == 1:
+        with observing(deliveries[0], topic):
+            yield
+        return
+    for delivery in deliveries:
+        copy_context().run(_start_attempt, delivery, topic)
+    try:
+        yield
+    finally:
+        for delivery in deliveries:
+            _end_attempt(delivery, topic)
+
+
+def _start_attempt(delivery: Delivery, topic: str) -> None:
     if is_tracing():
         with guarding("Tracing"):
             delivery.span = start_processing(topic, delivery.id, delivery.fields.get("attributes") or {})
     # This precedes `current_delivery.set`, so that no reference cycle keeps the body in memory.
     delivery.context = copy_context()
-    try:
-        yield
-    finally:
-        report_end(delivery, topic, "was interrupted or suspended")
-        if delivery.span:
-            end_span(delivery.span)
+
+
+def _end_attempt(delivery: Delivery, topic: str) -> None:
+    report_end(delivery, topic, "was interrupted or suspended")
+    if delivery.span:
+        end_span(delivery.span)
 
 
 def report_end(delivery: Delivery, topic: str, outcome: str) -> None:
@@ -84,6 +108,27 @@ def report_failure(delivery: Delivery, topic: str, error: BaseException, *, is_f
     else:
         # A timeout, for example, is found on the background loop, outside of the job's scopes and span.
         (delivery.context or Context()).copy().run(_report_failure, delivery, topic, error, is_dead)
+
+
+def report_batch_failure(
+    deliveries: Sequence[Delivery], topic: str, error: BaseException, *, is_final: bool
+) -> None:
+    """Reports the error of several jobs with one traceback."""
+    if not deliveries:
+        return
+    first, *others = deliveries
+    report_failure(first, topic, error, is_final=is_final)
+    for delivery in others:
+        delivery.is_reported = delivery.is_failure_reported = True
+        if delivery.job is not None:
+            delivery.error = error
+        if delivery.span:
+            end_span(delivery.span, error)
+    dead_count = sum(is_final or each.is_last_attempt for each in others)
+    if others and (dead_count or not isinstance(error, RetryLater)):
+        with guarding("Logging"):
+            text = "%d other jobs failed in the batch of job %s, and %d of them become dead letters."
+            log.warning(text, len(others), identify(first, topic), dead_count)
 
 
 @guarding("Logging")

@@ -5,7 +5,7 @@ import base64
 import io
 import math
 from asyncio import Task
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from contextvars import Context, ContextVar
 from dataclasses import dataclass
@@ -103,6 +103,11 @@ class Delivery:
     # Whether a new step has reset the failure count, and whether the handler was told that no retry follows.
     is_reset: bool = False
     is_last_reported: bool = False
+
+    @property
+    def jobs(self) -> Sequence["Delivery"]:
+        """The jobs of this call of a handler. Only a batch has others than itself."""
+        return (self,)
 
     @property
     def token(self) -> str:
@@ -208,17 +213,21 @@ current_delivery: ContextVar[Delivery | None] = ContextVar("current_delivery", d
 def find_predecessor(message: bytes) -> str | None:
     """Returns the ID of the calling handler's job, if a new message has the same deduplication ID."""
     delivery = current_delivery.get()
-    if delivery is None or "dedupId" not in delivery.fields:
-        return None
-    if parse_response(message).get("dedupId") != delivery.fields["dedupId"]:
-        return None
-    return delivery.fields.get("originalId") or delivery.id
+    unique = (
+        {each.fields["dedupId"]: each for each in delivery.jobs if "dedupId" in each.fields}
+        if delivery
+        else {}
+    )
+    if unique and (found := unique.get(parse_response(message).get("dedupId"))):
+        return found.fields.get("originalId") or found.id
+    return None
 
 
 def note_wait(topic: str) -> None:
     """Notes that the calling handler, if any, waits for a job in `topic`. See `Isolation`."""
     if delivery := current_delivery.get():
-        delivery.awaited |= {topic}
+        for each in delivery.jobs:
+            each.awaited |= {topic}
 
 
 def parse_received(response: Response, sent_at: float) -> tuple[list[Delivery], Json]:

@@ -101,7 +101,7 @@ def list_argument_classes(function: Callable[..., Any], argument: int | str) -> 
         matches = parameters
     else:
         matches = [each for each in parameters if each.kind <= each.VAR_POSITIONAL][: argument + 1][-1:]
-    names = getattr(inner, "__globals__", {})
+    names = _get_names(inner) if isinstance(inner, type) else getattr(inner, "__globals__", {})
     return frozenset(found for each in matches for found in _walk(each.annotation, names, []))
 
 

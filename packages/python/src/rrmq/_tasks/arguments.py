@@ -295,7 +295,7 @@ def _restore_instance(kind: Any, form: Any, shape: Json, classes: Classes) -> ob
 
 def _convert_argument(task: Declaration, key: int | str, value: object, corrections: Json) -> _Node:
     """Converts one argument, and adds what its models need to `corrections`."""
-    classes = list_argument_classes(task.function, key)
+    classes = list_argument_classes(task.target, key)
     node = _convert(value, classes)
     json.dumps(node.form, allow_nan=False)
     if any(_is_custom(each) and not issubclass(each, Enum) for each in classes):
@@ -309,7 +309,7 @@ def _convert_argument(task: Declaration, key: int | str, value: object, correcti
 
 
 def _explain_refusal(task: Declaration, key: int | str, error: Exception) -> Exception:
-    text = f"Cannot send {name_argument(task.function, key)} of {task.name}. {str(error).removesuffix('.')}."
+    text = f"Cannot send {name_argument(task.target, key)} of {task.name}. {str(error).removesuffix('.')}."
     if isinstance(error, ValueChanged):
         return ValueChanged(text)
     return TypeError(
@@ -369,7 +369,7 @@ def load_arguments(task: Declaration, body: Json, shape: Json) -> tuple[list[Any
     corrections = unpack_corrections(shape.get("fieldsSet", {}))
 
     def restore(part: str, key: int | str) -> object:
-        classes = list_argument_classes(task.function, key)
+        classes = list_argument_classes(task.target, key)
         value = _restore(body[part][key], _select(_select(shape, part), key), classes)
         if corrections:
             apply_corrections(key, value, corrections)

@@ -25,11 +25,18 @@ class Declaration(NamedTuple):
     function: Callable[..., Any]
     options: Json
     takes_context: bool = False
+    # The class that holds the arguments of one call of a batch task.
+    arguments: type | None = None
+
+    @property
+    def target(self) -> Callable[..., Any]:
+        """The function or class that takes the arguments of one call."""
+        return self.arguments or self.function
 
 
 def check_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
     # A decorator can supply arguments, so the function that it wraps does not count.
-    signature = recall_signature(task.function, follow_wrapped=False)
+    signature = recall_signature(task.target, follow_wrapped=False)
     try:
         signature.bind(*([None] if task.takes_context else []), *args, **kwargs)
     except TypeError as error:

@@ -91,7 +91,7 @@ def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
 def _evaluate(identifier: Identifier, task: Declaration, args: list[Any], kwargs: Json) -> object:
     # Binding gives the same value whether an argument is positional, named or left to its default.
     context = [None] if task.takes_context else []
-    bound = recall_signature(task.function).bind(*context, *args, **kwargs)
+    bound = recall_signature(task.target).bind(*context, *args, **kwargs)
     bound.apply_defaults()
     if isinstance(identifier, str):
         return identifier.format_map(bound.arguments)

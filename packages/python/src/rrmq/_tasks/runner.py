@@ -2,20 +2,26 @@
 
 import inspect
 import shlex
-from typing import Any
+from typing import Any, cast
 
 from .._common.json import Json
 from .._consuming.async_worker import AsyncJob
+from .._consuming.batches.job import AsyncBatchJob, BaseBatchJob, BatchJob
+from .._consuming.batches.limits import BatchLimits
+from .._consuming.batches.results import check_returned
+from .._consuming.batches.running import finish
 from .._consuming.dead_hook import DeadJob
+from .._consuming.job import BaseJob
 from .._consuming.middleware import check_handler
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Job
-from .._errors import Reject
+from .._errors import Reject, Snooze
 from .._handlers.failures import summarize
 from .._handlers.returned import require_finished
-from .._messages.delivery import current_delivery
+from .._messages.delivery import Delivery, current_delivery
 from .arguments import load_arguments, parse_shape
 from .async_options import adapt_options, call_hook
+from .batches import Call
 from .calls import parse_body
 from .loops import TaskLoop
 from .mismatches import ShapeMismatch
@@ -25,6 +31,7 @@ from .running import (
     UNKNOWN_TASK_TEXT,
     call_async,
     call_task,
+    cancel_on_interrupt,
     find_attribute,
     require_task,
     snooze_during_deploy,
@@ -41,7 +48,11 @@ def find_task(topic: str, name: str) -> AnyTask | None:
     return found if issubclass(type(found), BaseTask) and found._topic.name == topic else None
 
 
-def _check_moved(job: Job[Any], name: str, seconds: float) -> None:
+def find_batch_limits(topic: str) -> BatchLimits | None:
+    return next((each._batching.limits for each in declared.get(topic, {}).values() if each._batching), None)
+
+
+def _check_moved(job: BaseJob[Any], name: str, seconds: float) -> None:
     """Explains how to move the calls of a task that now has another topic."""
     topics = [each for each in list(declared) if find_task(each, name)]
     if not topics:
@@ -58,13 +69,30 @@ def _check_moved(job: Job[Any], name: str, seconds: float) -> None:
     raise Reject(text)
 
 
-def _load_call(task: AnyTask, job: Job[Any], seconds: float) -> tuple[list[Any], Json]:
+def _load_call(task: AnyTask, job: BaseJob[Any], seconds: float) -> tuple[list[Any], Json]:
     try:
         return load_arguments(task._declaration, parse_body(job.body), parse_shape(job.attributes))
     except Exception as error:
         if isinstance(error, ShapeMismatch):
             snooze_unfit_call(job, seconds, summarize(error))
         raise Reject(f"{INVALID_CALL_TEXT} of {job.name}.") from error
+
+
+def _load_batch_call(task: AnyTask, job: BaseBatchJob[Any], seconds: float) -> Call[Any]:
+    args, kwargs = _load_call(task, job, seconds)
+    try:
+        arguments = call_task(job, seconds, task._declaration.target, args, kwargs)
+    except Snooze:
+        raise
+    except Exception as error:
+        raise Reject(f"{INVALID_CALL_TEXT} of {job.name}.") from error
+    return Call(arguments, _view_as(AsyncBatchJob, job) if inspect.iscoroutinefunction(task.func) else job)
+
+
+def _view_as(kind: type[BaseBatchJob[Any]], job: BaseJob[Any]) -> BaseBatchJob[Any]:
+    twin = kind(job._host, job._delivery)
+    twin._follow_ups = job._follow_ups
+    return twin
 
 
 def _to_dead_call(task: AnyTask, job: DeadJob, seconds: float) -> DeadCall:
@@ -102,6 +130,9 @@ class Runner:
 
     def handle(self, job: Job[Any]) -> object:
         task = self._require_task(job)
+        if task._batching:
+            # A test runs each call at once, in a batch of its own.
+            return self.handle_batch([_view_as(BatchJob, job)])
         args, kwargs = _load_call(task, job, self._deploy_seconds)
         job._delivery.retry_on = task._rules.retry_on
         job._delivery.strict_steps = task._rules.strict_steps
@@ -118,13 +149,42 @@ class Runner:
             finally:
                 del value  # The traceback of a returned exception refers to this frame.
 
-        async def finish(twin: AsyncJob[Any]) -> object:
+        async def run(twin: AsyncJob[Any]) -> object:
             current_job.set(twin)
             return await value
 
-        return call_async(job, finish, self._loop.run)
+        return call_async(job, run, self._loop.run)
 
-    def _require_task(self, job: Job[Any]) -> AnyTask:
+    def handle_batch(self, jobs: list[BaseBatchJob[Any]]) -> object:
+        """Calls a batch task. An unknown or invalid call is settled by itself, and never reaches the task."""
+        calls = []
+        for job in jobs:
+            try:
+                task = self._require_task(job)
+                calls.append(_load_batch_call(task, job, self._deploy_seconds))
+            except Exception as error:
+                if len(jobs) == 1:
+                    raise
+                job._settle_error(error)
+        if not calls:
+            return None
+        batch = cast(Delivery, current_delivery.get())
+        if len(jobs) == 1:
+            batch.retry_on = jobs[0]._delivery.retry_on = task._rules.retry_on
+        if task._rules.timeout:
+            jobs[0]._consumer.set_timeout(batch, task._rules.timeout)
+        elif batch.retry_on is not None:
+            jobs[0]._consumer.observer.note_limit(jobs[0]._consumer, jobs[0]._delivery)
+        value = task.func(calls)
+
+        async def run() -> object:
+            cancel_on_interrupt(batch)
+            return await finish(value)
+
+        check_returned(self._loop.run(run) if inspect.isawaitable(value) else value, jobs)
+        return None
+
+    def _require_task(self, job: BaseJob[Any]) -> AnyTask:
         if job.name is not None and not self.find(job.name):
             _check_moved(job, job.name, self._deploy_seconds)
         return require_task(job, self.find, self._deploy_seconds, "a module that the worker loads")

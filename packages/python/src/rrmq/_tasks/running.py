@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 from .._common.durations import parse_timestamp
 from .._common.log import log
 from .._consuming.async_worker import AsyncJob
+from .._consuming.job import BaseJob
 from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
 from .._messages.delivery import Delivery
@@ -45,7 +46,7 @@ def snooze_during_deploy(delivery: Delivery, seconds: float, warning: str) -> No
         raise Snooze(min(max(age / 4, SNOOZE_SECONDS_MIN), SNOOZE_SECONDS_MAX))
 
 
-def require_task(job: Job[Any], find: Callable[[str], T | None], seconds: float, place: str) -> T:
+def require_task(job: BaseJob[Any], find: Callable[[str], T | None], seconds: float, place: str) -> T:
     """Returns the job's task. An unknown task waits for a newer worker until it is `seconds` old."""
     if job.name is None:
         raise Reject("The job has no name, so it is not a task.")
@@ -57,14 +58,18 @@ def require_task(job: Job[Any], find: Callable[[str], T | None], seconds: float,
     raise LookupError(text)
 
 
-def snooze_unfit_call(job: Job[Any], seconds: float, mismatch: str) -> None:
+def snooze_unfit_call(job: BaseJob[Any], seconds: float, mismatch: str) -> None:
     """Leaves a call to a worker whose task has the parameters and the classes that its arguments need."""
     text = f"Job {job.id} in {job.topic!r} waits for a worker whose task {job.name!r} accepts its arguments."
     snooze_during_deploy(job._delivery, seconds, f"{text} The difference is: {mismatch}")
 
 
 def call_task(
-    job: Job[Any], seconds: float, function: Callable[..., T], args: Sequence[Any], kwargs: Mapping[str, Any]
+    job: BaseJob[Any],
+    seconds: float,
+    function: Callable[..., T],
+    args: Sequence[Any],
+    kwargs: Mapping[str, Any],
 ) -> T:
     """Calls a task's function. A call that does not fit its parameters waits until it is `seconds` old."""
     try:

@@ -3,18 +3,19 @@
 import inspect
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextvars import ContextVar
-from functools import update_wrapper
+from functools import partial, update_wrapper
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 from weakref import WeakSet
 
 from typing_extensions import Self, Unpack
 
 from .._admin.topics import create_if_missing, encode_settings
-from .._common.call_shapes import check_options, read_signature
+from .._common.call_shapes import check_options, check_takes_jobs, read_signature
 from .._common.durations import Duration
 from .._common.json import Json
 from .._common.receipt import AwaitableReceipt, Receipt
-from .._consuming.options import WorkerOptions
+from .._consuming.batches.limits import parse_limits
+from .._consuming.options import BatchShape, WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import ChildOptions, Message, TopicCodec
@@ -27,6 +28,7 @@ from .._publishing.task_ref import TaskRef, merge_overrides
 from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .async_marks import async_method, mark_async
+from .batches import BATCH_FAILURES_DEFAULT, Batching, Call
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .loops import find_running_loop
 from .names import Definition, to_default_name
@@ -59,8 +61,8 @@ interceptors: list[Interceptor | None] = [None]
 declaration_listeners: list[Callable[["AnyTask"], None]] = []
 
 
-class TopicTaskOptions(TaskOptions, total=False):
-    """The options of `topic.task`."""
+class _SharedTaskOptions(TaskOptions, total=False):
+    """The options of `topic.task` and `topic.batch_task`."""
 
     name: str
     """The name of the task's jobs. The default is the function's path, such as "app.tasks.send_receipt".
@@ -79,12 +81,25 @@ class TopicTaskOptions(TaskOptions, total=False):
     Add `TimeoutError` to retry after `timeout`. The option also applies to the steps that have no policy, but
     not to crashes and hard timeouts.
     """
-    strict_steps: bool | None
-    """Replaces the worker's `strict_steps`."""
     on_dead: Callable[[DeadCall], object] | None
     """Works like the worker's `on_dead` and runs before it, but gets only the calls of this task.
 
     Like every hook, it runs outside of the middleware.
+    """
+
+
+class TopicTaskOptions(_SharedTaskOptions, total=False):
+    """The options of `topic.task`."""
+
+    strict_steps: bool | None
+    """Replaces the worker's `strict_steps`."""
+
+
+class BatchTaskOptions(BatchShape, _SharedTaskOptions, total=False):
+    """The options of `topic.batch_task`.
+
+    The default of `max_failures` is 4. `timeout` limits each batch. `retry_on` applies only to a batch of one
+    call, because the exception of a larger batch does not say which call is at fault.
     """
 
 
@@ -95,14 +110,23 @@ class NoJob(RuntimeError, AttributeError):
 class BaseTask(TaskRef[P], Generic[P, R]):
     """The logic that `Task` and `AsyncTask` share."""
 
-    def __init__(self, topic: BaseTopic[Any, Any], function: Callable[P, R], given: TopicTaskOptions) -> None:
+    def __init__(
+        self,
+        topic: BaseTopic[Any, Any],
+        function: Callable[P, R],
+        given: TopicTaskOptions,
+        batching: Batching | None = None,
+    ) -> None:
         if not inspect.isfunction(function) or function.__name__ == "<lambda>":
             raise TypeError(f'Expected a function, as in @topic.task(name="welcome"), but got {function!r}.')
         check_options(given, TopicTaskOptions.__annotations__)
         name = given["name"] if "name" in given else to_default_name(function)
         self._rules, options = split_options({**given, "name": name})
         options = parse_options(options)
-        check_identifiers(options, function)
+        arguments = batching.arguments if batching else None
+        check_identifiers(options, arguments or function)
+        if batching:
+            check_takes_jobs(function)
         update_wrapper(self, function, updated=())
         if inspect.iscoroutinefunction(function):
             mark_async(self, function)
@@ -110,7 +134,8 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         self.name: str = options.pop("name")
         self._topic = topic
         self._topic_name = topic.name
-        self._declaration = Declaration(self.name, function, options)
+        self._declaration = Declaration(self.name, function, options, arguments=arguments)
+        self._batching = batching
         self._overrides: Json = {}
         self._definition = Definition(function)
         self._register()
@@ -124,6 +149,12 @@ class BaseTask(TaskRef[P], Generic[P, R]):
                 f"again for {self._definition}. Declare each task once, outside of functions such as "
                 'create_app(), or give each task its own name, as in @topic.task(name="welcome").'
             )
+        for other in tasks.values():
+            if other is not earlier and (self._batching or other._batching):
+                raise ValueError(
+                    f"The tasks {other.name} and {self.name} share the topic {self._topic.name!r}, "
+                    "but a batch task needs a topic of its own."
+                )
         tasks[self.name] = self
         live_tasks.add(self)
         for listener in declaration_listeners:
@@ -133,6 +164,9 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         return self._declaration.function is other._declaration.function and self._rules == other._rules
 
     def __call__(self, *args: P.args, **kwargs: P.kwargs) -> R:
+        if self._batching:
+            function: Callable[..., R] = self.func
+            return function([Call(self._batching.arguments(*args, **kwargs))])
         return self.func(*args, **kwargs)
 
     def __copy__(self) -> Self:
@@ -147,6 +181,8 @@ class BaseTask(TaskRef[P], Generic[P, R]):
     @property
     def job(self) -> Any:
         """The job of the running task. It is an `rrmq.Job`, or an `rrmq.AsyncJob` in an async task."""
+        if self._batching:
+            raise NoJob(f"The batch task {self.name} has one job for each call. Read it from call.job.")
         if (job := current_job.get()) is None:
             raise NoJob(
                 f"The task {self.name} has a job only while a worker runs it. "
@@ -192,7 +228,7 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
     def _has_parameter(self, name: str) -> bool:
-        return name in read_signature(self.func).parameters
+        return name in read_signature(self._declaration.target).parameters
 
     def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
         check_arguments(self._declaration, args, kwargs)
@@ -218,6 +254,22 @@ class BaseTask(TaskRef[P], Generic[P, R]):
 
 
 AnyTask: TypeAlias = BaseTask[..., Any]
+
+
+def declare_batch_task(
+    kind: Callable[..., AnyTask], topic: BaseTopic[Any, Any], arguments: object, given: BatchTaskOptions
+) -> Callable[[Any], Any]:
+    """Returns the decorator of `topic.batch_task`."""
+    if not isinstance(arguments, type):
+        raise TypeError(
+            "Expected the class that holds the arguments of one call, such as a dataclass, as in "
+            f"@topic.batch_task(Row, max_size=500), but got {arguments!r}."
+        )
+    check_options(given, BatchTaskOptions.__annotations__)
+    options = {name: each for name, each in given.items() if name not in BatchShape.__annotations__}
+    if options.get("max_failures") is None:
+        options["max_failures"] = BATCH_FAILURES_DEFAULT
+    return partial(kind, topic, given=options, batching=Batching(arguments, parse_limits(given)))
 
 
 class Task(BaseTask[P, R]):

@@ -14,6 +14,7 @@ from typing_extensions import Unpack
 from .._admin.topics import create_if_missing, encode_settings
 from .._common.log import log
 from .._consuming.consumer import Consumer
+from .._consuming.middleware import Handler
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
@@ -24,7 +25,7 @@ from .._transport.setups import Setup, pending_setups
 from .._transport.transport import is_temporary, topic_path
 from .calls import TOPIC_DEFAULTS
 from .loops import TaskLoop, find_running_loop
-from .runner import Runner, find_task
+from .runner import Runner, find_batch_limits, find_task
 from .running import outlast_outage
 from .schedules import Schedulable, TopicSchedules
 from .task import declared, interceptors
@@ -91,11 +92,17 @@ def _start(topic: BaseTopic[Any, Any], options: WorkerOptions, *, is_prepared: b
     # The topic's schemas do not describe the calls of tasks.
     plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
     runner = Runner(topic.name, TaskLoop(find_running_loop()), options)
+    handler: Handler = runner.handle
+    if batch := find_batch_limits(topic.name):
+        handler = runner.handle_batch
+        # The option is meant for all topics, and each slot of this one holds many jobs.
+        if isinstance(concurrency := options.get("concurrency"), int):
+            runner.options["concurrency"] = min(concurrency, batch.concurrency_max)
     if is_prepared:
-        return Worker(plain, runner.handle, runner.options)
+        return Worker(plain, handler, runner.options, batch=batch)
     outcome: Future[None] = Future()
     outcome.set_running_or_notify_cancel()
-    worker = Worker(plain, runner.handle, runner.options, set_up=lambda: asyncio.wrap_future(outcome))
+    worker = Worker(plain, handler, runner.options, set_up=lambda: asyncio.wrap_future(outcome), batch=batch)
     _prepare_later(topic, worker._consumer, outcome)
     return worker
 
@@ -121,6 +128,11 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
         raise LookupError("No imported module declares a task. Decorate a function with @topic.task.")
     if unknown := set(names) - declared.keys():
         raise LookupError(f"No imported module declares a task in the topic {min(unknown)!r}.")
+    if options.get("middleware") and (batched := list(filter(find_batch_limits, names))):
+        raise TypeError(
+            f"Middleware runs around single jobs, but the topic {batched[0]!r} has a batch task. Start that "
+            f"topic by itself with start_tasks([{batched[0]!r}]), and name the other topics in this call."
+        )
     handles = [[*declared[name].values()][-1]._topic for name in names]
     # A client outlives the lifespan that closes it, and each test of an application runs that lifespan again.
     for name in names:

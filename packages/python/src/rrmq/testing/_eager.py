@@ -27,7 +27,7 @@ from .._platform.process import can_start_loop
 from .._platform.threads import call_in_new_thread
 from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, find_running_loop, get_shared_loop
-from .._tasks.runner import Runner
+from .._tasks.runner import Runner, find_batch_limits
 from .._tasks.task import AnyTask, declared
 from ._caller_thread import CallerLoop, find_calling_thread, find_executor, find_waiting_executor
 from ._calls import TaskCall
@@ -179,6 +179,9 @@ class _Eager(Recorder):
         given: Any = {
             key: each for key, each in self._options.items() if key in WorkerOptions.__annotations__
         }
+        if find_batch_limits(name):
+            # As on a worker, no middleware surrounds a batch.
+            given["middleware"] = None
         runner = _Runner(name, loop, started | given)
         # Without the worker's setup, the caller's context stands in for it. With it, a hook must not see
         # the caller's context, such as that of a Flask request, which it would lack on a worker.

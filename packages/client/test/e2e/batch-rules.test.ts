@@ -1,0 +1,263 @@
+/** The rules for batch handlers, which hold in JavaScript, and in Python with threads and asyncio. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { type RrmqClient, type Topic, type TopicSettings, connect } from '@rrmq/client';
+import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
+import {
+  BATCH_ENGINES,
+  type BatchHost,
+  type BatchWorker,
+  type Ending,
+  type Planner,
+  type SharedOptions,
+  createBatchHost,
+} from '../support/batch-workers.ts';
+
+const HOUR_MS = 3_600_000;
+const NO_RETRIES = { backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } };
+const QUICK_RETRIES = { backoff: { initialMs: 0, maxMs: 0 } };
+const FOREVER = { maxSize: 3, maxWaitMs: HOUR_MS };
+
+describe.each(BATCH_ENGINES)('in %s', (engine) => {
+  let queue: EmbeddedQueue;
+  let client: RrmqClient;
+  let host: BatchHost;
+  let topic: Topic<number>;
+  let topicCount = 0;
+  const workers: BatchWorker[] = [];
+
+  beforeAll(async () => {
+    queue = await startEmbedded();
+    client = connect(queue.url, { timeoutMs: PATIENCE_MS });
+    host = createBatchHost(engine, client, [queue.url]);
+  });
+
+  afterEach(() => {
+    // A Python worker takes up to a second to stop, which the next test need not wait for.
+    for (const worker of workers.splice(0)) worker.stop({ timeoutMs: 0 }).catch(() => undefined);
+  });
+
+  afterAll(async () => {
+    host[Symbol.dispose]();
+    await client.close();
+    await queue.close();
+  });
+
+  const publish = async (...bodies: number[]): Promise<string[]> =>
+    (await topic.publishMany(bodies.map((body) => ({ body })))).map(({ id }) => id);
+
+  async function createTopic(count: number, settings: TopicSettings = {}): Promise<string[]> {
+    topic = client.topic<number>(`jobs-${++topicCount}`);
+    await client.topics.create(topic.name, { retention: { maxMessages: 1000 }, ...settings });
+    return count === 0 ? [] : await publish(...Array.from({ length: count }, (_, at) => at));
+  }
+
+  async function start(options: SharedOptions, planner: Planner = () => ({})) {
+    const batches: number[][] = [];
+    const worker = await host.start(topic.name, options, (jobs) => {
+      batches.push(jobs.map(({ body }) => body));
+      return planner(jobs);
+    });
+    workers.push(worker);
+    const started = (count: number) =>
+      until(`${count} batches have started`, () => batches.length >= count);
+    return { batches, worker, started };
+  }
+
+  const waitFor = (state: 'leased' | 'ready' | 'completed' | 'dead', count: number) =>
+    until(
+      `${count} jobs are ${state}`,
+      async () => (await client.topics.get(topic.name)).stats[state] === count,
+    );
+
+  /** Returns the state and the number of failures of each job. */
+  const describeJobs = (ids: readonly string[]): Promise<string[]> =>
+    Promise.all(
+      ids.map(async (id) => {
+        const { state, failures } = await topic.message(id);
+        return `${state} ${failures}`;
+      }),
+    );
+
+  describe('a batch', () => {
+    it('has up to 100 jobs in their order, and does not wait by default', async () => {
+      await createTopic(230);
+      const { batches } = await start({});
+      await waitFor('completed', 230);
+      expect(batches.map(({ length }) => length)).toEqual([100, 100, 30]);
+      expect(batches.flat()).toEqual(Array.from({ length: 230 }, (_, at) => at));
+    });
+
+    it('starts when it is full', async () => {
+      await createTopic(2);
+      const { batches, started } = await start(FOREVER);
+      await waitFor('leased', 2);
+      await publish(2, 3);
+      await started(1);
+      expect(batches).toEqual([[0, 1, 2]]);
+    });
+
+    it('keeps its leases until its wait ends, and only then starts its timeout', async () => {
+      const ids = await createTopic(2, { leaseMs: 2000 });
+      const startedMs = performance.now();
+      const { batches } = await start({ maxWaitMs: 3000, jobTimeoutMs: 2000 });
+      await waitFor('completed', 2);
+      expect(performance.now() - startedMs).toBeGreaterThanOrEqual(3000);
+      expect(batches).toEqual([[0, 1]]);
+      expect(await topic.message(ids[0] ?? '')).toMatchObject({ deliveries: 1, failures: 0 });
+    });
+
+    it('counts as one toward the concurrency', async () => {
+      await createTopic(9);
+      const { batches, started } = await start({ ...FOREVER, concurrency: 2 }, () => ({
+        ending: 'hangs',
+      }));
+      await started(2);
+      await sleep(200);
+      expect(batches.flat().toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3, 4, 5]);
+    });
+
+    it.each([{}, { concurrency: 5 }])('starts before a job expires, with %o', async (limits) => {
+      await createTopic(1, limits);
+      const { batches } = await start(FOREVER);
+      await waitFor('leased', 1);
+      await topic.publish(1, { ttlMs: 3500 });
+      await waitFor('completed', 2);
+      expect(batches).toEqual([[0, 1]]);
+    });
+  });
+
+  describe('the unsettled jobs of a batch', () => {
+    it.each<[Ending, string]>([
+      ['returns', 'completed 0'],
+      ['returns-data', 'completed 0'],
+      ['throws', 'delayed 1'],
+      ['throws-reject', 'delayed 1'],
+      ['throws-retry', 'delayed 1'],
+      ['throws-snooze', 'delayed 0'],
+      ['returns-error', 'delayed 1'],
+      ['returns-failures', 'delayed 1'],
+      ['returns-nested-failures', 'delayed 1'],
+      ['returns-unfinished', 'dead 0'],
+      ['hangs', 'delayed 1'],
+    ])('after the ending "%s" are "%s"', async (ending, outcome) => {
+      const ids = await createTopic(5, NO_RETRIES);
+      const [acked = '', nacked = '', rejected = ''] = ids;
+      const timeout = ending === 'hangs' && { jobTimeoutMs: 1000 };
+      const { started } = await start({ ...timeout }, () => ({
+        settle: { [acked]: 'ack', [nacked]: 'nack', [rejected]: 'reject' },
+        ending,
+      }));
+      await started(1);
+      await waitFor('leased', 0);
+      expect(await describeJobs(ids)).toEqual([
+        'completed 0',
+        'delayed 1',
+        'dead 0',
+        outcome,
+        outcome,
+      ]);
+      expect(await topic.waitFor(acked)).toBe('result');
+    });
+
+    it('complete although another job is canceled while they run', async () => {
+      const [canceled = '', ...others] = await createTopic(3);
+      await start(FOREVER, async () => {
+        await topic.cancel(canceled);
+        return { workMs: 1500 };
+      });
+      await waitFor('completed', 2);
+      expect(await describeJobs(others)).toEqual(['completed 0', 'completed 0']);
+    });
+
+    it('are released at the timeout of a stop', async () => {
+      const ids = await createTopic(3);
+      const { worker, started } = await start(FOREVER, () => ({ ending: 'hangs' }));
+      await started(1);
+      await worker.stop({ timeoutMs: 0 });
+      expect(await describeJobs(ids)).toEqual(['ready 0', 'ready 0', 'ready 0']);
+    });
+  });
+
+  describe('a bad job', () => {
+    it.each(['throws', 'throws-reject'] as const)(
+      'is the only dead letter if its handler %s',
+      async (ending) => {
+        const ids = await createTopic(3, { maxFailures: 2, ...QUICK_RETRIES });
+        const { batches } = await start(FOREVER, (jobs) =>
+          jobs.some(({ body }) => body === 1) ? { ending } : {},
+        );
+        await waitFor('completed', 2);
+        await waitFor('dead', 1);
+        expect(batches.map(({ length }) => length)).toEqual([3, 1, 1, 1]);
+        expect(await describeJobs(ids)).toEqual([
+          'completed 1',
+          ending === 'throws' ? 'dead 2' : 'dead 1',
+          'completed 1',
+        ]);
+      },
+    );
+
+    it('is rejected at once if its batch has no other job', async () => {
+      const ids = await createTopic(1);
+      await start({}, () => ({ ending: 'throws-reject' }));
+      await waitFor('dead', 1);
+      expect(await describeJobs(ids)).toEqual(['dead 0']);
+    });
+  });
+
+  describe('a job that waits for its batch', () => {
+    it('leaves it when it is canceled, and another job takes its place', async () => {
+      const [first = ''] = await createTopic(2);
+      const { batches, started } = await start(FOREVER);
+      await waitFor('leased', 2);
+      await topic.cancel(first);
+      await publish(2, 3);
+      await started(1);
+      expect(batches).toEqual([[1, 2, 3]]);
+    });
+
+    it('starts on time although newer jobs keep replacing it', async () => {
+      await createTopic(0);
+      const { batches } = await start({ maxWaitMs: 1000 });
+      const debounce = { dedupId: 'one', dedupUntil: 'started', onDuplicate: 'replace' } as const;
+      await until('a batch has started', async () => {
+        await topic.publish(0, debounce);
+        await sleep(300);
+        return batches.length > 0;
+      });
+      expect(batches[0]).toEqual([0]);
+    });
+
+    it.each(['stop', 'pause'] as const)('is released by %s', async (method) => {
+      const ids = await createTopic(2);
+      const { batches, worker } = await start(FOREVER);
+      await waitFor('leased', 2);
+      await worker[method]();
+      await waitFor('ready', 2);
+      expect([batches, await describeJobs(ids)]).toEqual([[], ['ready 0', 'ready 0']]);
+    });
+
+    it('runs on stop if it has counted toward a limit', async () => {
+      const ids = await createTopic(2, { concurrency: 5 });
+      const { worker } = await start(FOREVER);
+      await waitFor('leased', 2);
+      await worker.stop();
+      expect(await describeJobs(ids)).toEqual(['completed 0', 'completed 0']);
+    });
+
+    it('is released when its topic is paused, and runs after the pause', async () => {
+      await createTopic(2);
+      const { batches, started } = await start(FOREVER);
+      await waitFor('leased', 2);
+      await client.topics.pause(topic.name, { only: 'receiving' });
+      await waitFor('ready', 2);
+      expect(batches).toEqual([]);
+      await publish(2);
+      await client.topics.resume(topic.name);
+      await started(1);
+      expect(batches).toEqual([[0, 1, 2]]);
+    });
+  });
+});

@@ -1,0 +1,170 @@
+/**
+ * Runs batch workers in each SDK. A worker asks the test what to do with each batch, so that one
+ * test describes the handlers of all SDKs. Python's side is `packages/python/tests/batch_worker.py`.
+ */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { type BatchOptions, Reject, RetryLater, type RrmqClient, Snooze } from '@rrmq/client';
+import { ENGINES, type Engine } from '@rrmq/test-support/handler-rules/scenario';
+import { until } from '@rrmq/test-support/until';
+
+export const BATCH_ENGINES: readonly Engine[] =
+  process.env['RRMQ_TEST_PYTHON'] === '1' ? ENGINES : ['typescript'];
+
+const PYTHON = fileURLToPath(new URL('../../../python/', import.meta.url));
+const FAILURE = 'The batch failed.';
+const DELAY_MS = 600_000;
+
+const fail = (error: Error): never => {
+  throw error;
+};
+
+const ENDINGS = {
+  returns: () => undefined,
+  /** The handler returns without its work once all of its unsettled jobs are aborted. */
+  hangs: () => undefined,
+  throws: () => fail(new Error(FAILURE)),
+  'throws-reject': () => fail(new Reject(FAILURE)),
+  'throws-retry': () => fail(new RetryLater(DELAY_MS, FAILURE)),
+  'throws-snooze': () => fail(new Snooze(DELAY_MS)),
+  'returns-error': () => new Error(FAILURE),
+  'returns-failures': () => [undefined, new Reject(FAILURE)],
+  'returns-nested-failures': () => [[undefined], [new Error(FAILURE)]],
+  'returns-unfinished': () => [new Promise(() => undefined)],
+  'returns-data': () => [{ status: 'rejected', order: 7 }],
+};
+
+export type Ending = keyof typeof ENDINGS;
+
+export interface BatchedJob {
+  readonly id: string;
+  readonly body: number;
+  readonly key?: string | null | undefined;
+  readonly deliveries: number;
+}
+
+/** What one call of a handler does, in this order. An ack has the result "result". */
+export interface Plan {
+  readonly settle?: Record<string, 'ack' | 'nack' | 'release' | 'reject'>;
+  readonly workMs?: number;
+  readonly ending?: Ending;
+}
+
+export type Planner = (jobs: readonly BatchedJob[]) => Plan | Promise<Plan>;
+export type SharedOptions = Pick<
+  BatchOptions,
+  'maxSize' | 'maxWaitMs' | 'concurrency' | 'jobTimeoutMs'
+>;
+
+export interface BatchWorker {
+  stop(options?: { timeoutMs?: number }): Promise<void>;
+  pause(): Promise<void>;
+  resume(): void;
+}
+
+export interface BatchHost extends Disposable {
+  start(topic: string, options: SharedOptions, planner: Planner): Promise<BatchWorker>;
+}
+
+export function createBatchHost(
+  engine: Engine,
+  client: RrmqClient,
+  urls: readonly string[],
+): BatchHost {
+  return engine === 'typescript' ? new LocalHost(client) : new PythonHost(engine, urls);
+}
+
+class LocalHost implements BatchHost {
+  readonly #client: RrmqClient;
+
+  constructor(client: RrmqClient) {
+    this.#client = client;
+  }
+
+  async start(topic: string, options: SharedOptions, planner: Planner): Promise<BatchWorker> {
+    return this.#client.topic<number>(topic).consumeBatch(
+      async (jobs) => {
+        const { settle = {}, workMs = 0, ending = 'returns' } = await planner(jobs);
+        for (const job of jobs) {
+          const method = settle[job.id];
+          if (method === 'ack') void job.ack({ result: 'result' });
+          else if (method !== undefined) void job[method]();
+        }
+        await sleep(workMs);
+        for (const { id, signal } of ending === 'hangs' ? jobs : [])
+          if (!(id in settle || signal.aborted)) await once(signal, 'abort');
+        return ENDINGS[ending]();
+      },
+      { ...options, onError: () => undefined, onReceiveError: () => undefined },
+    );
+  }
+
+  [Symbol.dispose](): void {
+    // Closing the client stops the workers.
+  }
+}
+
+type Report =
+  | { readonly done: number; readonly error?: string }
+  | { readonly worker: number; readonly call: number; readonly jobs: BatchedJob[] };
+
+class PythonHost implements BatchHost {
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #planners = new Map<number, Planner>();
+  /** The error of each finished request, if it has one. */
+  readonly #done = new Map<number, string | undefined>();
+  #requests = 0;
+  #log = '';
+
+  constructor(engine: Engine, urls: readonly string[]) {
+    this.#child = spawn('python3', [`${PYTHON}tests/batch_worker.py`, engine, urls.join(',')], {
+      env: { ...process.env, PYTHONPATH: `${PYTHON}src` },
+    });
+    this.#child.stdin.on('error', (error) => (this.#log += error.message));
+    this.#child.stderr.on('data', (text: Buffer) => (this.#log += text.toString()));
+    createInterface(this.#child.stdout).on('line', (line) => {
+      void this.#handle(JSON.parse(line) as Report);
+    });
+  }
+
+  async start(topic: string, options: SharedOptions, planner: Planner): Promise<BatchWorker> {
+    const worker = this.#planners.size;
+    this.#planners.set(worker, planner);
+    await this.#perform({ kind: 'start', worker, topic, options });
+    return {
+      stop: (stopOptions) => this.#perform({ kind: 'stop', worker, ...stopOptions }),
+      pause: () => this.#perform({ kind: 'pause', worker }),
+      resume: () => this.#send({ kind: 'resume', worker, id: ++this.#requests }),
+    };
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill('SIGKILL');
+  }
+
+  async #handle(report: Report): Promise<void> {
+    if ('done' in report) this.#done.set(report.done, report.error);
+    else {
+      const plan = await this.#planners.get(report.worker)?.(report.jobs);
+      this.#send({ kind: 'plan', call: report.call, plan });
+    }
+  }
+
+  #send(request: object): void {
+    this.#child.stdin.write(`${JSON.stringify(request)}\n`);
+  }
+
+  async #perform(request: { readonly kind: string } & Record<string, unknown>): Promise<void> {
+    const id = ++this.#requests;
+    this.#send({ ...request, id });
+    await until(`the worker performs "${request.kind}"`, () => {
+      if (this.#child.exitCode !== null) throw new Error(`The worker exited.\n${this.#log}`);
+      return this.#done.has(id);
+    });
+    const error = this.#done.get(id);
+    if (error !== undefined) throw new Error(error);
+  }
+}

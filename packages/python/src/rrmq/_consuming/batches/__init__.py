@@ -1,0 +1,1 @@
+"""Collects jobs into batches, and passes each batch to one call of a handler."""

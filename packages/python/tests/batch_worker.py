@@ -1,0 +1,134 @@
+"""Runs batch workers for the tests that all SDKs share, which decide what each call of a handler does.
+
+The protocol is in packages/client/test/support/batch-workers.ts.
+"""
+
+import asyncio
+import json
+import sys
+import threading
+import time
+from collections.abc import Sequence
+from concurrent.futures import Future
+from itertools import count
+from typing import Any
+
+import rrmq
+
+Json = dict[str, Any]
+
+ENGINE, URLS = sys.argv[1:]
+IS_ASYNC = ENGINE == "asyncio"
+
+lock = threading.Lock()
+numbers = count(1)
+plans: dict[int, Future[Json]] = {}
+workers: dict[int, Any] = {}
+
+
+def report(**message: object) -> None:
+    with lock:
+        print(json.dumps(message), flush=True)
+
+
+def ask(worker: int, jobs: Sequence[Any]) -> Future[Json]:
+    call = next(numbers)
+    plan = plans[call] = Future()
+    plan.set_running_or_notify_cancel()
+    described = [
+        {
+            "id": job.id,
+            "body": job.body,
+            "key": job.key,
+            "deliveries": job._delivery.fields.get("deliveries", 1),
+        }
+        for job in jobs
+    ]
+    report(worker=worker, call=call, jobs=described)
+    return plan
+
+
+def settle(jobs: Sequence[Any], plan: Json) -> list[Any]:
+    """Returns the unsettled jobs."""
+    methods = plan.get("settle", {})
+    for job in jobs:
+        if method := methods.get(job.id):
+            getattr(job, method)(*(["result"] if method == "ack" else []))
+    return [job for job in jobs if job.id not in methods]
+
+
+def end(ending: str) -> object:
+    errors = {
+        "throws": RuntimeError("The batch failed."),
+        "throws-reject": rrmq.Reject("The batch failed."),
+        "throws-retry": rrmq.RetryLater(600, "The batch failed."),
+        "throws-snooze": rrmq.Snooze(600),
+    }
+    if ending in errors:
+        raise errors[ending]
+    return {
+        "returns-error": errors["throws"],
+        "returns-failures": [None, errors["throws-reject"]],
+        "returns-nested-failures": [[None], [errors["throws"]]],
+        "returns-unfinished": [Future()],
+        "returns-data": [{"status": "rejected", "order": 7}],
+    }.get(ending)
+
+
+def start(client: Any, request: Json) -> Any:
+    def handle(jobs: list[rrmq.BatchJob[Any]]) -> object:
+        plan = ask(request["worker"], jobs).result()
+        unsettled = settle(jobs, plan)
+        time.sleep(plan.get("workMs", 0) / 1000)
+        while plan.get("ending") == "hangs" and not all(job.cancelled for job in unsettled):
+            time.sleep(0.005)
+        return end(plan.get("ending", ""))
+
+    async def handle_async(jobs: list[rrmq.AsyncBatchJob[Any]]) -> object:
+        try:
+            plan = await asyncio.wrap_future(ask(request["worker"], jobs))
+            unsettled = settle(jobs, plan)
+            await asyncio.sleep(plan.get("workMs", 0) / 1000)
+            while plan.get("ending") == "hangs" and not all(job.cancelled for job in unsettled):
+                await asyncio.sleep(0.005)
+        except asyncio.CancelledError:
+            # Even a handler that swallows its cancellation must not complete its jobs.
+            return None
+        return end(plan.get("ending", ""))
+
+    given = request["options"]
+    names = {"maxSize": "max_size", "concurrency": "concurrency"}
+    durations = {"maxWaitMs": "max_wait", "jobTimeoutMs": "job_timeout"}
+    options = {names[name]: given[name] for name in given.keys() - durations.keys()}
+    options |= {durations[name]: given[name] / 1000 for name in given.keys() & durations.keys()}
+    return client.topic(request["topic"]).start_batch(handle_async if IS_ASYNC else handle, **options)
+
+
+async def perform(client: Any, request: Json) -> None:
+    kind = request["kind"]
+    try:
+        if kind == "start":
+            workers[request["worker"]] = start(client, request)
+        elif kind == "resume":
+            workers[request["worker"]].resume()
+        else:
+            method = getattr(workers[request["worker"]], kind)
+            args = [request["timeoutMs"] / 1000] if "timeoutMs" in request else []
+            await (method(*args) if IS_ASYNC else asyncio.to_thread(method, *args))
+        report(done=request["id"])
+    except Exception as error:
+        report(done=request["id"], error=repr(error))
+
+
+async def main() -> None:
+    client = (rrmq.connect_async if IS_ASYNC else rrmq.connect)(URLS)
+    tasks = []
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        request = json.loads(line)
+        if request["kind"] == "plan":
+            plans.pop(request["call"]).set_result(request["plan"])
+        else:
+            tasks.append(asyncio.create_task(perform(client, request)))
+
+
+asyncio.run(main())
