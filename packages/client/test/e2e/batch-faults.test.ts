@@ -18,9 +18,7 @@ const WAVES = 40;
 const MAX_SIZE = 12;
 const WORKERS = 3;
 
-const TITLE = `batches in %s lose no job, and ack only finished ones (seed ${SEED})`;
-
-it.each(BATCH_ENGINES)(TITLE, async (engine) => {
+it.each(BATCH_ENGINES)(`%s loses no job, and acks none early (seed ${SEED})`, async (engine) => {
   const random = new Random('faults', SEED);
   await using cluster = await TestCluster.start(3);
   await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });

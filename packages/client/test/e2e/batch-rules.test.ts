@@ -50,7 +50,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
   async function createTopic(count: number, settings: TopicSettings = {}): Promise<string[]> {
     topic = client.topic<number>(`jobs-${++topicCount}`);
     await client.topics.create(topic.name, { retention: { maxMessages: 1000 }, ...settings });
-    return count === 0 ? [] : await publish(...Array.from({ length: count }, (_, at) => at));
+    return count === 0 ? [] : publish(...Array.from({ length: count }, (_, at) => at));
   }
 
   async function start(options: SharedOptions, planner: Planner = () => ({})) {

@@ -161,7 +161,8 @@ class PythonHost implements BatchHost {
     const id = ++this.#requests;
     this.#send({ ...request, id });
     await until(`the worker performs "${request.kind}"`, () => {
-      if (this.#child.exitCode !== null) throw new Error(`The worker exited.\n${this.#log}`);
+      if (this.#child.killed || this.#child.exitCode !== null)
+        throw new Error(`The worker exited.\n${this.#log}`);
       return this.#done.has(id);
     });
     const error = this.#done.get(id);
