@@ -36,6 +36,7 @@ export class LongPollServer {
     this.#audit = new LongPollAudit(boot, world.cluster, world.coverage);
     this.#receives = new WaitingReceives({
       group: {
+        logTime: () => node.logTime(),
         propose: this.#propose,
         read: (done, slackMs) => node.read(this.#audit.reading(done), slackMs),
         status: () => node.status(),

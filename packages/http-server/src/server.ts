@@ -99,6 +99,8 @@ export interface HttpServer {
   readonly external: HttpPort;
   /** The port for peers and supervisors. This port is unused if the node has only one port. */
   readonly internal: HttpPort;
+  /** Serves the batches that a jump of the clock has made due, and returns the log time of the next one. */
+  serveDueBatches(): number;
   /** Number of receive requests waiting for messages. */
   readonly waitingReceives: number;
   /** Number of requests waiting for a message or a flow to finish. */
@@ -183,6 +185,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
   return {
     external,
     internal,
+    serveDueBatches: () => node.receives.serveDueBatches(),
     get waitingReceives() {
       return node.receives.count;
     },

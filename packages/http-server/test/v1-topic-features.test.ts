@@ -46,6 +46,7 @@ describe('the settings of cluster version 9', () => {
     const answers = [
       ...Object.entries(on).map(([name, value]) => t.node.call('PATCH', PATH, { [name]: value })),
       t.post('receive', { sameKey: true }),
+      t.post('receive', { byKey: true }),
       t.post('receive', { leaseMs: 0 }),
       t.post('messages', line, { 'Content-Type': 'application/json' }),
       t.post('messages', line, { 'Content-Type': 'application/x-ndjson' }),
@@ -104,6 +105,21 @@ describe('a receive request', () => {
       expect(messages.map(({ body }) => body)).toEqual([0, 2]);
     },
   );
+
+  it.each([{}, { 'Idempotency-Key': 'k' }])('with byKey and %j gets only one key', async (head) => {
+    await using t = await TopicCalls.start();
+    await t.publish({ messages: ['a', 'b', 'a'].map((key, body) => ({ key, body })) });
+    const { messages } = await t.receive({ max: 9, byKey: true }, head);
+    expect(messages.map(({ body }) => body)).toEqual([0, 2]);
+  });
+
+  it.each([
+    [{ fillMs: 1 }, {}],
+    [{ fillMs: 1, byKey: true }, { 'Idempotency-Key': 'k' }],
+  ])('with %j and %j is refused', async (body, head) => {
+    await using t = await TopicCalls.start();
+    expect(await refusal(t.post('receive', body, head))).toEqual([400, expect.any(String)]);
+  });
 
   it('with leaseMs: 0 leaves the message ready, and lateAcks accepts its ack', async () => {
     await using t = await TopicCalls.start({ lateAcks: true });

@@ -34,7 +34,7 @@ const mutants: readonly Mutant[] = [
     what: 'a long poll that has timed out returns an empty response while messages are available',
     patches: [
       patch(
-        'if (this.#renews(waiter) || this.#mayHaveMessages(waitList)) return;',
+        'if (this.#renews(waiter) || this.#mayHaveMessages(waiter)) return;',
         'if (this.#renews(waiter)) return;',
       ),
     ],

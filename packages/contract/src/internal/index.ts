@@ -165,7 +165,12 @@ export {
   singleLineJson,
 } from '../text/json-source.ts';
 export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages/lease-token.ts';
-export { CONFLICT_STEP_PREFIX, RANKS_PER_ORDER, reducedBatchSize } from '../schemas/limits.ts';
+export {
+  BATCH_WAIT_MS_MAX,
+  CONFLICT_STEP_PREFIX,
+  RANKS_PER_ORDER,
+  reducedBatchSize,
+} from '../schemas/limits.ts';
 export {
   type OptionContext,
   type OptionIn,

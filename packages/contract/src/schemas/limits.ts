@@ -98,6 +98,8 @@ export const FAILURE_REASON_BYTES_MAX = 4096;
 export const RECEIVE_WAIT_MS_DEFAULT = 20_000;
 /** Maximum time that a receive request can wait for messages. Common proxies close idle requests after 60 seconds. */
 export const RECEIVE_WAIT_MS_MAX = 55_000;
+/** Maximum time that a message can wait for its batch to fill up. */
+export const BATCH_WAIT_MS_MAX = 3_600_000;
 
 /** Maximum number of client tokens per cluster. */
 export const CLIENT_TOKENS_MAX = 10_000;

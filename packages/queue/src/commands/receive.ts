@@ -2,9 +2,10 @@ import { has, newerFeature } from '@rrmq/contract/features';
 import { assert } from '@rrmq/raft/internal';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSlice } from '../bytes/byte-writer.ts';
-import { type Leased, endLeases, leaseMessages } from '../lifecycle/lease.ts';
+import { textWithin } from '../bytes/layout.ts';
+import { type Leased, endLeases, leaseBatch, leaseMessages } from '../lifecycle/lease.ts';
 import { type Sliced, finishSlices } from '../lifecycle/slices.ts';
-import { LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
+import { KEY_BYTES_MAX, LEASE_MS_MAX, LEASE_MS_MIN, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
 import { SECRET_BYTES, TokenSigner } from '../message/lease-token.ts';
 import type { Message } from '../message/message.ts';
 import {
@@ -20,7 +21,7 @@ import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
-import type { LanePosition } from '../views/queue-view.ts';
+import type { BatchChoice, LanePosition } from '../views/queue-view.ts';
 import { type CommandDefinition, encodeAs, onTopic } from './definition.ts';
 import { settleAll } from './settle.ts';
 import {
@@ -44,6 +45,11 @@ export interface Receive {
   readonly sameKey?: true;
   /** With `sameKey`, lets a message be delivered again while only later messages of its key are leased. */
   readonly retryInBatch?: true;
+  /**
+   * Leases only messages of one key, regardless of the key's concurrency, or only messages without a key. `sameKey` and
+   * `retryInBatch` then have no effect.
+   */
+  readonly byKey?: BatchChoice;
   /** Marks the messages as prefetched. If their leases expire, the messages are requeued without a failure. */
   readonly prefetch?: true;
   /** Recorded in the leases, so that a later leader can release them if the response does not arrive. */
@@ -64,7 +70,8 @@ export const RECEIVE: CommandDefinition<Receive, DecodedReceive> = {
   kind: 'receive',
   number: 10,
   effect: 'shrinks',
-  feature({ prefetch, settle, sameKey, retryInBatch, leaseMs, lane }) {
+  feature({ prefetch, settle, sameKey, retryInBatch, leaseMs, lane, byKey }) {
+    if (byKey !== undefined) return newerFeature(settlementsFeature(settle), 'batchesByKey');
     if (lane !== undefined) return newerFeature(settlementsFeature(settle), 'laneLeases');
     let feature = settlementsFeature(settle);
     if (prefetch) feature = newerFeature(feature, 'prefetchFlag');
@@ -85,7 +92,8 @@ function* receive(state: QueueState, topic: Topic, command: DecodedReceive): Sli
   // The command that applies the last settlement leases the messages.
   if (settled.length < deliveriesIn(settle)) return received(state, topic, settled, []);
   const cannotLease = topic.paused.receiving || state.secret === undefined;
-  const leased = cannotLease ? [] : leaseMessages(state, topic, command.max, command);
+  const lease = command.byKey === undefined ? leaseMessages : leaseBatch;
+  const leased = cannotLease ? [] : lease(state, topic, command.max, command);
   // The leased bodies are read later, and may leave the log during a pause.
   if (command.leaseMs === 0) finishSlices(endLeases(state, state.budget));
   return received(state, topic, settled, leased);
@@ -219,14 +227,22 @@ const ReceiveFlag = {
   sameKey: 8,
   retryInBatch: 16,
   lane: 32,
+  byKey: 64,
 } as const;
+
+/** The kinds of `BatchChoice`. Their positions are stored on disk. */
+const BATCH_CHOICES = ['next', 'keyless', 'key'] as const;
+
+const KEY = textWithin(1, KEY_BYTES_MAX);
 
 /**
  * Encodes `| field topic | u32 max | settlements (see settle.ts) | [flag 1: u32 lease ms] | [flag 2: secret] |`,
- * followed by `| [flag 32: u64 lane | u64 request] |`. The other flags have no fields.
+ * followed by `| [flag 32: u64 lane | u64 request] | [flag 64: u8 choice | [field key]] |`. The other
+ * flags have no fields.
  */
 function encodeReceive(command: Receive): Buffer {
   const { topic, max, leaseMs, prefetch, sameKey, retryInBatch, lane, settle, secret } = command;
+  const { byKey } = command;
   assert(
     secret === undefined || secret.length === SECRET_BYTES,
     'a secret must be SECRET_BYTES long',
@@ -237,12 +253,15 @@ function encodeReceive(command: Receive): Buffer {
     (prefetch === undefined ? 0 : ReceiveFlag.prefetch) |
     (sameKey === undefined ? 0 : ReceiveFlag.sameKey) |
     (retryInBatch === undefined ? 0 : ReceiveFlag.retryInBatch) |
-    (lane === undefined ? 0 : ReceiveFlag.lane);
+    (lane === undefined ? 0 : ReceiveFlag.lane) |
+    (byKey === undefined ? 0 : ReceiveFlag.byKey);
   return encodeAs(RECEIVE.number, flags, (to) => {
     writeSettlements(to.field(topic).u32(max), settle);
     if (leaseMs !== undefined) to.u32(leaseMs);
     if (secret !== undefined) to.bytes(secret);
     if (lane !== undefined) to.u64(lane.id).u64(lane.request);
+    if (byKey !== undefined) to.u8(BATCH_CHOICES.indexOf(byKey.kind));
+    if (byKey?.kind === 'key') KEY.write(to, byKey.key);
   });
 }
 
@@ -250,7 +269,7 @@ type Draft = { -readonly [Field in keyof DecodedReceive]: DecodedReceive[Field] 
 
 function readReceive(reader: ByteReader, flags: number): DecodedReceive {
   const topic = TOPIC_NAME.read(reader);
-  if (flags >= 2 * ReceiveFlag.lane) reader.fail();
+  if (flags >= 2 * ReceiveFlag.byKey) reader.fail();
   const max = reader.u32Within(0, MESSAGES_PER_COMMAND_MAX);
   const settle = readSettlements(reader);
   const command: Draft = { kind: 'receive', topic, max, settle };
@@ -263,5 +282,10 @@ function readReceive(reader: ByteReader, flags: number): DecodedReceive {
   if ((flags & ReceiveFlag.sameKey) !== 0) command.sameKey = true;
   if ((flags & ReceiveFlag.retryInBatch) !== 0) command.retryInBatch = true;
   if ((flags & ReceiveFlag.lane) !== 0) command.lane = { id: reader.u64(), request: reader.u64() };
+  if ((flags & ReceiveFlag.byKey) !== 0) {
+    const kind = BATCH_CHOICES[reader.u8()];
+    if (kind === undefined) reader.fail();
+    else command.byKey = kind === 'key' ? { kind, key: KEY.read(reader) } : { kind };
+  }
   return command;
 }

@@ -17,6 +17,10 @@ export interface ReceiveRequest {
   readonly leaseMs?: number;
   /** See `Receive.sameKey`. */
   readonly sameKey?: boolean;
+  /** See `Receive.byKey`. Such a batch is never divided among waiters. */
+  readonly byKey?: boolean;
+  /** With `byKey`, how long a batch may wait for more messages. See `BatchSearch`. */
+  readonly fillMs?: number;
   /** See `Receive.retryInBatch`. */
   readonly retryInBatch?: boolean;
   /**
@@ -87,8 +91,15 @@ export interface Waiter {
 
 const countWanted = ({ request, slots }: Waiter): number => Math.max(request.max, slots);
 
+/** Returns whether a request gets its whole batch in its turn, instead of an even share. */
+const takesWhole = ({ slots, byKey }: ReceiveRequest): boolean =>
+  slots === undefined || byKey === true;
+
+/** Returns whether a request takes only batches that are due, which `deal` knows nothing about. */
+export const waitsToFill = ({ fillMs = 0 }: ReceiveRequest): boolean => fillMs > 0;
+
 const countStartable = ({ request, slots }: Waiter): number =>
-  request.slots === undefined ? request.max : slots;
+  takesWhole(request) ? request.max : slots;
 
 /**
  * The receive requests that are waiting for messages from one topic, in arrival order. A waiter keeps its position in
@@ -100,6 +111,8 @@ export class WaiterQueue {
   readonly overdue = new Set<Waiter>();
   /** The waiters that have a timeout. */
   readonly timed = new Set<Waiter>();
+  /** The waiters that let their batches fill up. */
+  readonly filling = new Set<Waiter>();
   readonly #waiters = new Set<Waiter>();
   readonly #byPollId = new Map<string, Waiter>();
   #waiting = 0;
@@ -107,6 +120,7 @@ export class WaiterQueue {
   #slots = 0;
   /** Maximum number of messages that the in-flight commands can lease. */
   #requested = 0;
+  #isFilling = false;
 
   constructor(topic: string) {
     this.topic = topic;
@@ -114,6 +128,11 @@ export class WaiterQueue {
 
   get requested(): number {
     return this.#requested;
+  }
+
+  /** Whether a command that leases a batch for one of the `filling` waiters is in flight. */
+  get isFilling(): boolean {
+    return this.#isFilling;
   }
 
   /** Number of waiters that have no command in flight. */
@@ -132,6 +151,7 @@ export class WaiterQueue {
     this.#waiters.add(waiter);
     this.#slots += waiter.slots;
     if (!waitsForever(waiter.request)) this.timed.add(waiter);
+    if (waitsToFill(waiter.request)) this.filling.add(waiter);
     this.#waiting += 1;
   }
 
@@ -144,6 +164,7 @@ export class WaiterQueue {
     this.#waiters.delete(waiter);
     this.#slots -= waiter.slots;
     this.timed.delete(waiter);
+    this.filling.delete(waiter);
     this.overdue.delete(waiter);
   }
 
@@ -153,11 +174,13 @@ export class WaiterQueue {
     waiter.state = 'proposed';
     this.#waiting -= 1;
     this.#requested += max;
+    if (max > 0 && waitsToFill(waiter.request)) this.#isFilling = true;
   }
 
   /** Updates the waiter after its command has completed. */
   ended(waiter: Waiter, max: number): void {
     this.#requested -= max;
+    if (max > 0 && waitsToFill(waiter.request)) this.#isFilling = false;
     if (waiter.state !== 'proposed') return;
     waiter.state = 'waiting';
     this.#waiting += 1;
@@ -166,7 +189,7 @@ export class WaiterQueue {
   /** Raises a waiter's free slots. Reports can overtake each other, so a lower one is ignored. */
   raiseSlots(pollId: string, slots: number): void {
     const waiter = this.#byPollId.get(pollId);
-    if (waiter?.request.slots === undefined || slots <= waiter.slots) return;
+    if (waiter === undefined || takesWhole(waiter.request) || slots <= waiter.slots) return;
     this.#slots += slots - waiter.slots;
     waiter.slots = slots;
   }
@@ -176,8 +199,9 @@ export class WaiterQueue {
    * only those of the `count` messages that the free slots of the other waiters cannot need.
    */
   findShare(waiter: Waiter, count: number): number {
+    if (waitsToFill(waiter.request)) return 0;
     const otherSlots = this.#slots - waiter.slots;
-    if (otherSlots === 0 || waiter.request.slots === undefined) return countWanted(waiter);
+    if (otherSlots === 0 || takesWhole(waiter.request)) return countWanted(waiter);
     return Math.min(Math.max(count - otherSlots, waiter.slots), countWanted(waiter));
   }
 
@@ -193,7 +217,8 @@ export class WaiterQueue {
    */
   deal(count: number): Map<Waiter, number> {
     const shares = new Map<Waiter, number>();
-    if (this.#waiting === 0 || count <= 0) return shares;
+    if (this.#waiting === 0 || count <= 0 || this.filling.size === this.#waiters.size)
+      return shares;
     if (this.#waiters.size === 1) {
       for (const waiter of this.#waiters) shares.set(waiter, countWanted(waiter));
       return shares;
@@ -218,8 +243,8 @@ export class WaiterQueue {
       for (const waiter of round) {
         const share = shares.get(waiter) ?? 0;
         const room = waiter.state === 'waiting' ? limit(waiter) - share : 0;
-        if (room <= 0) continue;
-        const more = waiter.request.slots === undefined ? room : Math.min(step, room);
+        if (room <= 0 || waitsToFill(waiter.request)) continue;
+        const more = takesWhole(waiter.request) ? room : Math.min(step, room);
         shares.set(waiter, share + more);
         served.push(waiter);
         left -= more;

@@ -1,5 +1,6 @@
 import { has } from '@rrmq/contract/features';
 import type { Message } from '../../src/message/message.ts';
+import type { BatchChoice } from '../../src/views/queue-view.ts';
 import { charge, expire, mayCopyMessage } from './budget.ts';
 import { endTtl } from './expiry.ts';
 import { reviewInUse } from './key-review.ts';
@@ -26,6 +27,28 @@ export function firstAlive(
     left.bytes -= expiredBytes;
   }
   return undefined;
+}
+
+/** Returns the next message of a batch by key, given its latest message, or the command's choice if it has none yet. */
+export function nextOfBatch(
+  state: ReferenceState,
+  topic: ReferenceTopic,
+  left: { messages: number; bytes: number },
+  after: Message | BatchChoice,
+): ModelMessage | undefined {
+  if (left.bytes <= 0) return undefined;
+  if ('kind' in after && after.kind === 'next') return firstAlive(state, topic, left);
+  const key = 'key' in after ? after.key : undefined;
+  if (key !== undefined && 'sequence' in after) return firstOfKey(state, topic, after);
+  reviewInUse(state, topic, key);
+  const [held] =
+    key === undefined
+      ? topic
+          .unblocked()
+          .filter(({ message }) => message.key === undefined)
+          .toSorted((a, b) => b.message.priority - a.message.priority)
+      : [topic.nextOfKey(key)];
+  return (held?.message.expiresAt ?? Infinity) > state.at ? held : undefined;
 }
 
 /** Returns the first ready message of a key, unless it has expired or the key is held or has reached its rate limit. */

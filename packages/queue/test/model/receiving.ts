@@ -14,7 +14,7 @@ import { endDueLeases } from './advance.ts';
 import { sizeOf } from './budget.ts';
 import { complete, trimCompleted } from './completing.ts';
 import { trimDead } from './dead-letters.ts';
-import { firstAlive } from './delivery-order.ts';
+import { firstAlive, nextOfBatch } from './delivery-order.ts';
 import { runFlowTasks } from './flows.ts';
 import { stepOfReview } from './key-review.ts';
 import { type Lease, type ModelMessage, leaseEnd } from './model-message.ts';
@@ -38,19 +38,19 @@ export function receive(
   return { ok: true, kind: 'received', topicNumber: topic.number, settled, deliveries, ...retains };
 }
 
-function lease(
-  state: ReferenceState,
-  topic: ReferenceTopic,
-  { max, leaseMs = topic.settings.leaseMs, prefetch, sameKey, retryInBatch, lane }: Receive,
-): Delivery[] {
+function lease(state: ReferenceState, topic: ReferenceTopic, command: Receive): Delivery[] {
+  const { max, leaseMs = topic.settings.leaseMs, prefetch, sameKey, retryInBatch, lane } = command;
+  const { byKey } = command;
   const { at, gaps, secret } = state;
   if (secret === undefined) return [];
   if (state.topics.every((each) => each.leased().length === 0)) state.steppedMs = 0;
   const leased: ModelMessage[] = [];
   const left = { messages: MESSAGES_PER_COMMAND_MAX, bytes: state.limits.bytes };
   while (leased.length < max && topic.leasable(at) > 0) {
-    const last = sameKey && leased.at(-1)?.message;
-    const held = firstAlive(state, topic, left, last);
+    const last = sameKey && !byKey ? leased.at(-1)?.message : undefined;
+    const held = byKey
+      ? nextOfBatch(state, topic, left, leased.at(-1)?.message ?? byKey)
+      : firstAlive(state, topic, left, last);
     if (held === undefined) break;
     const { key } = held.message;
     const isSibling = key !== undefined && key === last?.key && !topic.heldKeys.isHeld(key);

@@ -604,6 +604,21 @@ const version25: Row[] = [
 /** The commands and flags of cluster version 26. Add rows but never change one. */
 const version26: Row[] = [
   [
+    'receive of the next batch',
+    '01 0a 4000 01000000 74 02000000 00000000 00',
+    { kind: 'receive', topic: 't', max: 2, settle: [], byKey: { kind: 'next' } },
+  ],
+  [
+    'receive of a batch without a key',
+    '01 0a 4000 01000000 74 02000000 00000000 01',
+    { kind: 'receive', topic: 't', max: 2, settle: [], byKey: { kind: 'keyless' } },
+  ],
+  [
+    'receive of the batch of a key',
+    '01 0a 4000 01000000 74 02000000 00000000 02 01000000 6b',
+    { kind: 'receive', topic: 't', max: 2, settle: [], byKey: { kind: 'key', key: 'k' } },
+  ],
+  [
     'record-steps with a new and a recorded calls step',
     `01 29 0000 ${LEASE_HEX} 02000000 00 01000000 61 04 01 01000000 75 03000000 01 09000000 00 01000000 62 04 00`,
     {

@@ -1,7 +1,7 @@
 import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
 import { defaultKeySettings } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
-import type { Act, SettleStep, Step } from './history.ts';
+import type { Act, SettleStep, Step, Take } from './history.ts';
 import { someHeldKeys, someOrderedKeys } from './some-conversations.ts';
 import { someDurableSteps } from './some-durable-jobs.ts';
 import { someBatchSteps } from './some-moves.ts';
@@ -22,10 +22,21 @@ const withPauses = (settle: readonly SettleStep[], draw: number): SettleStep[] =
       : each,
   );
 
+const BATCH_CHOICES: readonly Take['byKey'][] = [
+  { kind: 'next' },
+  { kind: 'next' },
+  { kind: 'keyless' },
+  { kind: 'key', key: 'k' },
+  { kind: 'key', key: 'a' },
+];
+
 function rewrite(act: Act, draw: number): Act {
   if (act.kind === 'settle') return { ...act, settle: withPauses(act.settle, draw) };
-  if (act.kind === 'receive')
-    return { ...act, take: { ...act.take, settle: withPauses(act.take.settle, draw) } };
+  if (act.kind === 'receive') {
+    const byKey = BATCH_CHOICES[draw % 14];
+    const batch = byKey && { byKey, max: act.take.max + (draw % 3) };
+    return { ...act, take: { ...act.take, ...batch, settle: withPauses(act.take.settle, draw) } };
+  }
   if (act.kind !== 'run') return act;
   const { command } = act;
   if ((command.kind === 'create-topic' || command.kind === 'update-topic') && draw % 5 > 0) {
@@ -46,7 +57,7 @@ const somePause = fc
   })
   .map((command): Step => ({ wait: 0, act: { kind: 'run', command } }));
 
-/** The histories of the other features, with keys that have a rate and are paused by operators and consumers. */
+/** The histories of the other features, with keys that have a rate, are paused, and are received in batches. */
 export const someTenantSteps: fc.Arbitrary<Step[]> = fc
   .tuple(
     fc.oneof(

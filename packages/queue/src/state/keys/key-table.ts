@@ -182,12 +182,21 @@ export class KeyTable implements Flushable {
   /** Returns the round-robin order of a priority. Even reading its first turn can change its rows. */
   ring(priority: number): PagedList<TurnEntry> {
     this.#touch();
-    return (this.#rings[priority] ??= new PagedList(this.#ringSpace, priority, {
+    return (this.#rings[priority] ??= this.#openRing(priority));
+  }
+
+  /** Lists the round-robin order of a priority without changing it. */
+  listTurns(priority: number): Iterable<TurnEntry> {
+    return (this.#rings[priority] ?? this.#openRing(priority)).list();
+  }
+
+  #openRing(priority: number): PagedList<TurnEntry> {
+    return new PagedList(this.#ringSpace, priority, {
       entries: [],
       headCount: 0,
       storedCount: this.#hadTurns ? Infinity : 0,
       floor: 0,
-    }));
+    });
   }
 
   /** Records that a changed key has a delivery history in memory. The next flush moves the history into its own row. */

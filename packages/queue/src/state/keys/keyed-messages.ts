@@ -1,4 +1,4 @@
-import { HELD_JOBS_MAX } from '../../limits.ts';
+import { HELD_JOBS_MAX, PRIORITY_MAX } from '../../limits.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../../message/delivery-history.ts';
 import type { MessageMeta } from '../../message/message.ts';
 import { ensure } from '../../store/store-map.ts';
@@ -107,6 +107,18 @@ export class KeyedMessages {
     const entry = key.messages.first();
     if (entry !== undefined) this.#countHistory(key, entry);
     return entry;
+  }
+
+  /** Lists the keys that have a turn, in the order in which they are served. Changes nothing. */
+  *listWaiting(): Generator<Readonly<KeyQueue>> {
+    let left = this.#counts.waiting;
+    for (let priority = PRIORITY_MAX; priority >= 0 && left > 0; priority -= 1)
+      for (const turn of this.#table.listTurns(priority)) {
+        const key = this.#table.find(turn.key);
+        ensure(key !== undefined, 'a key has a turn but no record');
+        left -= 1;
+        yield key;
+      }
   }
 
   find(name: string): Readonly<KeyRecord> | undefined {

@@ -1,6 +1,6 @@
 import { DELIVERED_ONCE, type DeliveryHistory } from '../../message/delivery-history.ts';
 import type { MessageMeta } from '../../message/message.ts';
-import type { LanePosition } from '../../views/queue-view.ts';
+import type { BatchChoice, LanePosition } from '../../views/queue-view.ts';
 
 /** The fields that are shared by all leases granted by the same command. */
 export interface Grant {
@@ -25,6 +25,7 @@ export interface LeaseTerms {
   /** See `Receive.sameKey`. */
   readonly sameKey?: true | undefined;
   readonly retryInBatch?: true | undefined;
+  readonly byKey?: BatchChoice | undefined;
   readonly lane?: LanePosition | undefined;
 }
 

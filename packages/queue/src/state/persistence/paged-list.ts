@@ -91,6 +91,16 @@ export class PagedList<Entry extends ListEntry> {
     return this.#cells.length === 0 ? undefined : this.#space.format.fromCells(this.#cells, 0);
   }
 
+  /** Lists all entries. Unlike `first`, this changes no row. */
+  *list(): Generator<Entry> {
+    const { entries, headCount } = this.ends();
+    yield* entries.slice(0, headCount);
+    let row = this.#storedCount > 0 ? this.#rowAfter(this.#floor) : undefined;
+    for (; row !== undefined; row = this.#rowAfter(lastU64Of(row.key)))
+      yield* this.#space.format.decode(lastU64Of(row.key), row.value);
+    yield* entries.slice(headCount);
+  }
+
   /** Returns an entry if it is in memory or is the last one in its row, as every entry that cannot be packed is. */
   findUnpacked(number: number): Entry | undefined {
     const { rows, format } = this.#space;

@@ -1,0 +1,92 @@
+import { describe, expect, it } from '@jest/globals';
+import { FILLING_KEYS_MAX } from '../../src/queries/due-batch.ts';
+import { MachineWorld } from '../support/machine-world.ts';
+
+const BATCH = { max: 3, slots: 3, byKey: true, waitMs: 50_000 };
+const FILLING = { ...BATCH, fillMs: 10_000 };
+
+type Open = ReturnType<MachineWorld['receive']>;
+
+const keysOf = ({ outcome }: Open) =>
+  outcome?.kind === 'received'
+    ? outcome.deliveries.map(({ message }) => message.key ?? '-').join('')
+    : outcome?.kind;
+
+/** Publishes one message for each character. A hyphen stands for a message without a key. */
+function publish(world: MachineWorld, keys: string): void {
+  for (const key of keys) world.publish(['x'], key === '-' ? {} : { key });
+  world.settle();
+}
+
+function pass(world: MachineWorld, ms: number): void {
+  world.pass(ms);
+  world.settle();
+}
+
+describe('a request for a batch by key', () => {
+  it.each([BATCH, FILLING])('gets a whole batch while others wait too: %j', async (request) => {
+    const world = await MachineWorld.start();
+    const opens = [1, 2, 3].map(() => world.receive(request));
+    world.publish(['1', '2', '3', '4', '5', '6']);
+    world.settle();
+    expect(opens.map(keysOf)).toEqual(['---', '---', undefined]);
+  });
+
+  it('takes a full key at once, and the others when their wait ends', async () => {
+    const world = await MachineWorld.start();
+    const opens = [1, 2, 3].map(() => world.receive(FILLING));
+    publish(world, 'a');
+    pass(world, 4000);
+    publish(world, '-bab');
+    expect(world.machine.stats('t')?.leased).toBe(0);
+    publish(world, 'b');
+    pass(world, 5999);
+    expect(opens.map(keysOf)).toEqual(['bbb', undefined, undefined]);
+    pass(world, 1);
+    expect(opens.map(keysOf)).toEqual(['bbb', 'aa', undefined]);
+    pass(world, 4000);
+    expect(opens.map(keysOf)).toEqual(['bbb', 'aa', '-']);
+  });
+
+  it('lets no full key overtake one whose wait has ended', async () => {
+    const world = await MachineWorld.start();
+    publish(world, 'a');
+    pass(world, 10_000);
+    publish(world, 'bbb');
+    const open = world.receive(FILLING);
+    world.settle();
+    expect(keysOf(open)).toBe('a');
+  });
+
+  it('ends empty while a batch fills, and leaves the messages to other consumers', async () => {
+    const world = await MachineWorld.start();
+    const opens = [world.receive({ ...FILLING, waitMs: 1000 }), world.receive({ slots: 1 })];
+    publish(world, 'ab');
+    pass(world, 1000);
+    expect(opens.map(keysOf)).toEqual(['empty', 'a']);
+  });
+
+  it('stops waiting two seconds before a message expires', async () => {
+    const world = await MachineWorld.start();
+    const open = world.receive(FILLING);
+    publish(world, 'a');
+    world.publish(['x'], { key: 'a', ttlMs: 5000 });
+    world.settle();
+    pass(world, 2999);
+    expect(keysOf(open)).toBeUndefined();
+    pass(world, 1);
+    expect(keysOf(open)).toBe('aa');
+  });
+
+  it('finds a full key behind many others, and does not wait behind more', async () => {
+    const world = await MachineWorld.start();
+    for (let key = 1; key < FILLING_KEYS_MAX; key++) world.publish(['x'], { key: `${key}` });
+    publish(world, 'aaa');
+    const opens = [world.receive(FILLING), world.receive(FILLING)];
+    world.settle();
+    publish(world, 'b');
+    expect(opens.map(keysOf)).toEqual(['aaa', undefined]);
+    publish(world, 'c');
+    expect(opens.map(keysOf)).toEqual(['aaa', '1']);
+  });
+});
