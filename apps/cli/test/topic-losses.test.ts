@@ -30,6 +30,7 @@ async function filled(settings: TopicSettings): Promise<string> {
 type Row = readonly [flags: string, before: TopicSettings, change: object];
 
 const dropOldest = { overflow: 'drop-oldest' } as const;
+const deadLetter = { overflow: 'dead-letter' } as const;
 
 const destructive: readonly (readonly [...Row, warning: string])[] = [
   ['--retention none', {}, { retention: null }, 'deletes 5 completed jobs'],
@@ -69,6 +70,24 @@ const destructive: readonly (readonly [...Row, warning: string])[] = [
     { limits: { ...dropOldest, maxBytes: 20 } },
     'holds 50 B but is limited to 20 B',
   ],
+  [
+    '--max-messages 2 --overflow dead-letter',
+    { deadRetention: { maxMessages: 1 } },
+    { limits: { ...deadLetter, maxMessages: 2 } },
+    'dead-letters 4 jobs. It keeps only 1 dead letter, so that permanently deletes 3 jobs.',
+  ],
+  [
+    '--max-bytes 20 --overflow dead-letter',
+    { deadRetention: { maxMessages: 1 } },
+    { limits: { ...deadLetter, maxBytes: 20 } },
+    'permanently deletes up to 4 jobs.',
+  ],
+  [
+    '--max-messages 2 --overflow dead-letter --dead-retention 1m',
+    {},
+    { limits: { ...deadLetter, maxMessages: 2 }, deadRetention: { maxAgeMs: 60_000 } },
+    'dead-letters 4 jobs. It permanently deletes dead letters after 1m.',
+  ],
   ['--on-expiry discard', { ttlMs: DAY_MS }, { onExpiry: 'discard' }, 'deletes 5 jobs on expiry'],
 ];
 
@@ -82,6 +101,11 @@ const harmless: readonly Row[] = [
     '--max-messages 1 --overflow dead-letter',
     {},
     { limits: { maxMessages: 1, overflow: 'dead-letter' } },
+  ],
+  [
+    '--max-messages 2 --overflow dead-letter',
+    { deadRetention: { maxMessages: 4, maxAgeMs: DAY_MS } },
+    { limits: { ...deadLetter, maxMessages: 2 } },
   ],
   ['--max-messages 5', { limits: dropOldest }, { limits: { ...dropOldest, maxMessages: 5 } }],
   ['--ttl 1ms --on-expiry discard', {}, { ttlMs: 1, onExpiry: 'discard' }],

@@ -2,6 +2,7 @@ import {
   type TopicBody,
   type TopicSettingsBody,
   describeCascade,
+  describeOverflowLoss,
   durationText,
   sizeText,
   sumCascades,
@@ -106,6 +107,10 @@ function liveLosses({ settings, stats }: TopicBody, after: TopicSettingsBody): L
     const text = `The topic holds ${plural(live, 'job')} and exceeds the new limit, so the next publish permanently deletes the excess.`;
     losses.push([text, [{ state: 'ready' }]]);
   }
+  const held = { ready, live, dead: stats.dead, bodyBytes: bytes };
+  const overflowLoss = describeOverflowLoss(held, { before: settings, after });
+  if (overflowLoss !== undefined)
+    losses.push([`The topic ${overflowLoss}.`, [{ state: 'ready' }, { state: 'dead' }]]);
   if (after.onExpiry === 'discard' && settings.onExpiry !== 'discard' && live > 0) {
     const text = `Jobs with a time to live are permanently deleted when they expire. The topic holds ${plural(live, 'job')}.`;
     const waiting = waitingMessages > 0 ? ([{ state: 'waiting' }] as const) : [];

@@ -3,7 +3,7 @@
 // Other settings delete nothing that is already stored. A TTL and `onCopied` apply only to new messages, and a lower
 // `maxFailures` affects only later failures.
 import { RrmqError, type TopicInfo } from '@rrmq/client';
-import { describeCascade, sumCascades } from '@rrmq/contract/internal';
+import { describeCascade, describeOverflowLoss, sumCascades } from '@rrmq/contract/internal';
 import { countIn, formatMessages } from '../../message-content.ts';
 import { findNewestSequence } from '../../sequences.ts';
 import type { Session } from '../../session.ts';
@@ -52,6 +52,7 @@ export async function findLosses(
     [deadCountLoss(topic, after), [{ state: 'dead' }], maxMessages === 0],
     [await deadAgeLoss(session, topic, after), [selectAging('dead', maxAgeMs ?? 0)]],
     ...overflowLosses(topic, after).map((loss) => [loss, ready] as const),
+    [deadOverflowLoss(topic, after), [...ready, { state: 'dead' }]],
     [
       await expiryLoss(session, topic, after),
       [...ready, { state: 'delayed' }, { state: 'waiting' }],
@@ -176,9 +177,18 @@ async function deadAgeLoss(
 const liveCount = ({ stats }: TopicInfo): number =>
   stats.ready + stats.leased + stats.delayed + countIn(stats, 'waiting');
 
+const countBodyBytes = ({ stats }: TopicInfo): number =>
+  stats.bytes - (stats.jobData?.unfinished ?? 0);
+
+function deadOverflowLoss(topic: TopicInfo, after: DeletingSettings): string | undefined {
+  const { ready, dead } = topic.stats;
+  const held = { ready, dead, live: liveCount(topic), bodyBytes: countBodyBytes(topic) };
+  return describeOverflowLoss(held, { before: topic.settings, after }, SOON_MS);
+}
+
 function overflowLosses(topic: TopicInfo, { limits }: DeletingSettings): string[] {
   if (limits?.overflow !== 'drop-oldest') return [];
-  const { settings, stats } = topic;
+  const { settings } = topic;
   // With any other overflow setting, the earlier limits deleted nothing.
   const before: Bounds = settings.limits.overflow === 'drop-oldest' ? settings.limits : {};
   const { maxMessages, maxBytes } = limits;
@@ -188,7 +198,7 @@ function overflowLosses(topic: TopicInfo, { limits }: DeletingSettings): string[
   const losses: string[] = [];
   if (isLower(maxMessages, before.maxMessages) && maxMessages < live)
     losses.push(loss(formatInteger(maxMessages), formatMessages(live)));
-  const bodyBytes = stats.bytes - (stats.jobData?.unfinished ?? 0);
+  const bodyBytes = countBodyBytes(topic);
   if (isLower(maxBytes, before.maxBytes) && maxBytes < bodyBytes)
     losses.push(loss(formatBytes(maxBytes), formatBytes(bodyBytes)));
   return losses;
