@@ -177,7 +177,7 @@ function topicHints({ rejectedBy }: RrmqError, { command, names }: Invocation): 
       command === 'rrmq replay'
         ? `Run \`rrmq peek ${topic} --state completed\` to list the completed jobs.`
         : `Run \`rrmq peek ${topic}\` or \`rrmq dead ls ${topic}\` to list the current job IDs.`,
-    'not-waiting': `Check the job's state with \`rrmq peek ${topic} --id ID\`, or delete the job with \`rrmq cancel ${topic} ID\`.`,
+    'not-waiting': `Check the job's state with \`rrmq peek ${topic} --id ID\`.`,
     'no-retention': `Keep results with \`rrmq topic set ${topic} --retention 1d\`.`,
     'not-completed': `Check the job's state with \`rrmq show ${topic} ID\`. To retry a dead letter, run \`rrmq dead redrive ${topic} ID\`.`,
     'unknown-step':
@@ -227,7 +227,7 @@ const hints: Hints = {
   transferring: waitForLeader,
   'shutting-down': waitForLeader,
   'disk-full':
-    'Add disk space to the nodes. Or find the largest topic with `rrmq topic ls`, and free space with `rrmq topic purge TOPIC --state completed` or `--state dead`.',
+    'Add disk space to the nodes, or run `rrmq problems` to see which jobs use the space.',
   'topic-exists':
     'Pass --if-not-exists to ignore existing topics, or change the settings with `rrmq topic set`.',
   'invalid-topic-name': 'Choose a name of 1 to 4096 bytes of UTF-8.',
@@ -235,7 +235,7 @@ const hints: Hints = {
     'Send less data. The limit is 8 MiB per job. Text counts with its JSON escapes.',
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
   'duplicate-of-dead-letter':
-    'Run `rrmq dead redrive` to retry that job, or `rrmq cancel` to delete it.',
+    'Inspect that job with `rrmq show`, and retry it with `rrmq dead redrive`.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',
   'unknown-flow': 'Run `rrmq flow ls` to list the flow IDs.',
   'schedule-exists':

@@ -265,7 +265,7 @@ const examples = `Examples:
   $ rrmq dev                 # start a local cluster, then open another terminal
   $ rrmq topic create orders
   $ rrmq publish orders 'hello'
-  $ rrmq pop orders
+  $ rrmq peek orders
   $ rrmq --url http://10.0.0.1:7001,http://10.0.0.2:7001 status
   $ rrmq cluster status --watch
   $ rrmq backup save orders.backup`;

@@ -150,7 +150,7 @@ Examples:
       if (popped > 0 || all) return;
       throw new Failure(
         `Topic "${topic}" has no jobs to pop.`,
-        `Publish one with \`rrmq publish ${topicArgument(topic)}\`, or wait for jobs with \`rrmq consume ${topicArgument(topic)}\`.`,
+        `Publish one with \`rrmq publish ${topicArgument(topic)}\`, or watch for jobs with \`rrmq tail ${topicArgument(topic)}\`.`,
         exitCodes.notFound,
       );
     });
