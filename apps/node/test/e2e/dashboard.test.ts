@@ -159,7 +159,9 @@ withBrowser('The dashboard in a browser', () => {
     await page.keyboard.press('Enter');
     await tab.sees('card declined');
     expect(await tab.accessibilityIssues()).toEqual([]);
-    expect(await downloaded(tab, 'Download')).toMatch(/^\{"id":"1-1",.*9007199254740993\}\}\n$/);
+    expect(await downloaded(tab, 'Download')).toMatch(
+      /^\{"exportedFrom":"orders","id":"1-1",.*9007199254740993\}\}\n$/,
+    );
     await tab.follow('1-1');
     await tab.sees("it reached the topic's failure limit. Last failure reason: card declined");
     await tab.sees('account: 9007199254740993');
