@@ -9,7 +9,7 @@ export function Login() {
   const [isBusy, setBusy] = useState(false);
   const submit = (form: FormData): void => {
     setBusy(true);
-    const token = textOf(form, 'token').trim();
+    const token = textOf(form, 'token');
     const done = /^[!-~]+$/.test(token)
       ? logIn(token, form.has('keep'))
       : Promise.reject(

@@ -5,6 +5,7 @@ import { render } from 'preact';
 import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
 import { connection } from './api.ts';
 import { ClusterPage } from './cluster/cluster-page.tsx';
+import { ignoreRepeatedPresses } from './components/forms.tsx';
 import { Notices, Problem } from './components/notices.tsx';
 import { FlowPage } from './flows/flow-page.tsx';
 import { FlowsPage } from './flows/flows-page.tsx';
@@ -152,5 +153,6 @@ function chooseTheme(isDark: boolean): void {
 const storedTheme = withStorage('localStorage', (storage) => storage.getItem(THEME));
 if (storedTheme) chooseTheme(storedTheme === 'dark');
 prefersDark.addEventListener('change', ({ matches }) => chooseTheme(matches));
+ignoreRepeatedPresses();
 void resumeSession();
 render(<App />, document.querySelector('#app') ?? document.body);

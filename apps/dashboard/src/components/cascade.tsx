@@ -7,7 +7,7 @@ import { Problem } from './notices.tsx';
 
 export const DRY_RUN = { query: { dryRun: true } } as const;
 
-interface DryRun<Result> {
+export interface DryRun<Result> {
   readonly result?: Result | undefined;
   readonly error?: unknown;
 }
@@ -31,7 +31,7 @@ export function useDryRun<Result>(
   return last.selection === selection ? last : {};
 }
 
-export function CascadeNotice({ result, error }: DryRun<Cascading>) {
+export function CascadeNotice({ result, error }: DryRun<Cascading | undefined>) {
   if (error !== undefined) return <Problem error={error} />;
   if (result === undefined) return <p class="muted">Counting related jobs…</p>;
   const text = describeCascade(result, 'preview').join(' ');

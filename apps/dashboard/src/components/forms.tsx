@@ -1,6 +1,6 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { noteChange } from '../polling.ts';
+import { noteChange, pause } from '../polling.ts';
 import { Submissions } from '../repeats.ts';
 import { Problem, messageOf, notify } from './notices.tsx';
 
@@ -9,10 +9,14 @@ export const onSubmit = (submit: (form: FormData) => void) => (event: SubmitEven
   submit(new FormData(event.target as HTMLFormElement));
 };
 
-export function textOf(form: FormData, name: string): string {
+/** Reads a field exactly as it was typed. */
+export function exactTextOf(form: FormData, name: string): string {
   const value = form.get(name);
   return typeof value === 'string' ? value : '';
 }
+
+/** Reads a field without surrounding whitespace, which pasted text often has, and which would create a look-alike name. */
+export const textOf = (form: FormData, name: string): string => exactTextOf(form, name).trim();
 
 /** Reads a numeric field. Returns `undefined` if the field is empty or absent. */
 export function numberOf(form: FormData, name: string): number | undefined {
@@ -21,16 +25,20 @@ export function numberOf(form: FormData, name: string): number | undefined {
 }
 
 /**
- * Reads a text field, or returns `original` if the field was not edited. An `input` element strips line breaks, so the
- * comparison ignores line breaks.
+ * Returns typed text without surrounding whitespace, or `original` if it was not edited. An `input` element strips line
+ * breaks, so the comparison ignores line breaks.
  */
-export function editedTextOf(form: FormData, name: string, original = ''): string {
-  const text = textOf(form, name);
-  return text === original.replaceAll(/[\r\n]/g, '') ? original : text;
-}
+export const trimEdited = (typed: string, original: string): string =>
+  typed === original.replaceAll(/[\r\n]/g, '') ? original : typed.trim();
+
+/** Reads a text field, or returns `original` if the field was not edited. */
+export const editedTextOf = (form: FormData, name: string, original = ''): string =>
+  trimEdited(exactTextOf(form, name), original);
 
 /** Parses JSON typed by the user. `subject` is the start of the error message, such as "The body is". */
 export function parseJson(subject: string, text: string): unknown {
+  if (text.trim() === '')
+    throw new SyntaxError(`${subject} empty. Enter a JSON value, such as {}.`);
   try {
     return JSON.parse(text);
   } catch (error) {
@@ -58,6 +66,24 @@ export function act(work: () => Promise<string>): void {
     .then(notify, (error: unknown) => notify(messageOf(error), true))
     .finally(noteChange);
 }
+
+/**
+ * Makes a double click or a held Enter key one action. The repeat would otherwise press whatever the first press has put
+ * in its place, such as Apply after Preview, or a control of a dialog that has just opened.
+ */
+export function ignoreRepeatedPresses(): void {
+  const ignore = (event: Event): void => {
+    event.preventDefault();
+    event.stopPropagation();
+  };
+  addEventListener('click', (event) => event.detail > 1 && ignore(event), { capture: true });
+  const isHeldEnter = ({ key, repeat, target }: KeyboardEvent): boolean =>
+    repeat && key === 'Enter' && !(target instanceof HTMLTextAreaElement);
+  addEventListener('keydown', (event) => isHeldEnter(event) && ignore(event), { capture: true });
+}
+
+/** A preview cannot be confirmed this soon after it appears. Browsers do not mark a second tap or key press as a repeat. */
+const DOUBLE_PRESS_MS = 500;
 
 export interface DialogProps {
   readonly onClose: () => void;
@@ -92,6 +118,7 @@ export function Dialog(props: FormDialogProps) {
     setState({ isBusy: true });
     try {
       const result = await submissions.run(async () => props.submit?.(form));
+      if (result === undefined) await pause(DOUBLE_PRESS_MS);
       setState({ isBusy: false });
       if (result === undefined) return;
       dialog.current?.close();

@@ -56,6 +56,7 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
   );
   const isGone = hasCode(error, 'unknown-flow');
   const flow = isGone ? undefined : value;
+  const [isCancelled, setCancelled] = useState(false);
   const [selectedName, select] = useSelection(id, query);
   const selected = flow?.steps.find(({ name }) => name === selectedName);
   const graph = useRef<HTMLElement>(null);
@@ -79,17 +80,9 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
             {flow.state}
           </span>
         )}
-        {flow && <FlowActions flow={flow} />}
+        {flow && <FlowActions flow={flow} onCancelled={() => setCancelled(true)} />}
       </div>
-      {isGone ? (
-        <Empty title="Flow not found.">
-          <p>
-            A finished flow is removed after its retention period, which is 24 hours by default.
-          </p>
-        </Empty>
-      ) : (
-        <Problem error={error} />
-      )}
+      {isGone ? <Gone last={value} isCancelled={isCancelled} /> : <Problem error={error} />}
       {flow?.isStale && <Stale />}
       {flow && <Causes flow={flow} onSelect={select} />}
       {flow && <Identity flow={flow} />}
@@ -116,6 +109,22 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
         </div>
       )}
     </>
+  );
+}
+
+/** Explains a missing flow. `last` is its last known state, if this page has seen it. */
+function Gone({ last, isCancelled }: { last: FlowBody | undefined; isCancelled: boolean }) {
+  const ending = isCancelled ? 'was cancelled' : 'has ended';
+  const title = last ? `This ${last.durable ? 'job' : 'flow'} ${ending}.` : 'Flow not found.';
+  return (
+    <Empty title={title}>
+      {last?.durable !== true && (
+        <p>A finished flow is removed after its retention period, which is 24 hours by default.</p>
+      )}
+      {(last === undefined || last.durable) && (
+        <p>The steps of a durable job are deleted when the job leaves its topic.</p>
+      )}
+    </Empty>
   );
 }
 

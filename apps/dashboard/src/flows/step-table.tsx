@@ -15,7 +15,7 @@ interface Props {
 /** Lists the steps, because the cells of a large fan-out are too small to show names. */
 export function StepTable({ steps, onSelect }: Props) {
   const [{ state, search, start }, setView] = useState({ state: 'all', search: '', start: 0 });
-  const needle = search.toLowerCase();
+  const needle = search.trim().toLowerCase();
   const matching = steps.filter(
     (step) =>
       (state === 'all' || step.state === state) &&

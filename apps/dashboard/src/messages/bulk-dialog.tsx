@@ -4,12 +4,13 @@ import { useState } from 'preact/hooks';
 import { call, read, topicPath } from '../api.ts';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
 import { CascadeNotice, DRY_RUN, withCascade } from '../components/cascade.tsx';
-import { Dialog, type DialogProps, Field, editedTextOf, textOf } from '../components/forms.tsx';
+import { Dialog, type DialogProps, Field, textOf, trimEdited } from '../components/forms.tsx';
 import { Problem, notify } from '../components/notices.tsx';
 import { formatCount, plural } from '../format.ts';
-import { noteChange } from '../polling.ts';
+import { noteChange, pause } from '../polling.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
 import { countIn } from '../topics/counts.ts';
+import { RejectLosses } from './reject-losses.tsx';
 
 interface MessageSelection {
   readonly state: string;
@@ -21,8 +22,8 @@ interface MessageSelection {
 export interface BulkProps {
   readonly topic: string;
   readonly chosen: MessageSelection;
-  /** Called after all selected messages have been deleted. */
-  readonly onGone?: (() => void) | undefined;
+  /** Called after an action has changed all selected messages. */
+  readonly onDone?: ((action: Action) => void) | undefined;
 }
 
 /** A request reads `verb`, the jobs and `suffix`, as in "Run 3 messages now". */
@@ -70,58 +71,79 @@ export type Action = keyof typeof ACTIONS;
 
 const republishes = (action: Action): boolean => action === 'redrive' || action === 'replay';
 
+/** How long the preview waits for the user to finish typing a destination. */
+const TYPING_PAUSE_MS = 300;
+
 interface Preview {
+  /** Number of jobs that the action changes. It skips any others that it selects. */
   readonly count: number;
   readonly isComplete: boolean;
   readonly counted?: BulkProgress;
   readonly error?: unknown;
 }
 
-/** Counts the messages that an action would change, using dry runs. */
-function usePreview(topic: string, action: Action, chosen: MessageSelection): Preview {
-  const [preview, setPreview] = useState<Preview>({ count: 0, isComplete: false });
-  useAsyncEffect(async (signal) => {
-    const operation = { topic, isDryRun: true, body: { action, ...chosen } };
-    // The dry run of a purge, which checks for a cascade below, cannot select a part of the delayed messages.
-    const isPurgeable = !['retrying', 'scheduled', 'step-retrying'].includes(chosen.state);
-    let mayUseStats =
-      (chosen.search ?? chosen.ids) === undefined &&
-      action !== 'redrive' &&
-      action !== 'run-now' &&
-      isPurgeable;
-    try {
-      for await (const counted of runBulk(operation, signal)) {
-        const isComplete = counted.step.nextCursor === null;
-        setPreview({ count: counted.totals.matched, isComplete, counted });
-        if (isComplete || !mayUseStats) continue;
-        // Without a search or a cascade, the statistics give the count, so a large topic does not have to be scanned twice.
-        const found = await read<'getTopic'>(topicPath(topic), { signal });
-        const body = { state: chosen.state };
-        const { cascade, cascadeIncomplete } = await call<'purgeTopic'>(
-          `${topicPath(topic)}/purge`,
-          { ...DRY_RUN, method: 'POST', body, signal },
-        );
-        mayUseStats = (cascade ?? cascadeIncomplete) === undefined;
-        if (!mayUseStats) continue;
-        const skipped = action === 'reject' && chosen.state === 'all' ? found.stats.dead : 0;
-        setPreview({ count: countIn(found, chosen.state) - skipped, isComplete: true, counted });
-        break;
+const COUNTING: Preview = { count: 0, isComplete: false };
+
+interface Request extends MessageSelection {
+  readonly action: Action;
+  readonly to?: string;
+}
+
+/** Counts the messages that a request would change, using dry runs. */
+function usePreview(topic: string, request: Request): Preview {
+  const { action, to, ...chosen } = request;
+  const [last, setLast] = useState<Preview & { readonly to?: string | undefined }>(COUNTING);
+  const setPreview = (preview: Preview) => setLast({ ...preview, to });
+  useAsyncEffect(
+    async (signal) => {
+      if (to !== undefined) await pause(TYPING_PAUSE_MS, signal);
+      const operation = { topic, isDryRun: true, body: { ...request } };
+      // The dry run of a purge, which checks for a cascade below, cannot select a part of the delayed messages.
+      const isPurgeable = !['retrying', 'scheduled', 'step-retrying'].includes(chosen.state);
+      let mayUseStats =
+        (chosen.search ?? chosen.ids) === undefined &&
+        (action === 'delete' || action === 'reject') &&
+        isPurgeable;
+      try {
+        for await (const counted of runBulk(operation, signal)) {
+          const isComplete = counted.step.nextCursor === null;
+          setPreview({ count: counted.totals.changed, isComplete, counted });
+          if (isComplete || !mayUseStats) continue;
+          // Without a search or a cascade, the statistics give the count, so a large topic does not have to be scanned twice.
+          const found = await read<'getTopic'>(topicPath(topic), { signal });
+          const body = { state: chosen.state };
+          const { cascade, cascadeIncomplete } = await call<'purgeTopic'>(
+            `${topicPath(topic)}/purge`,
+            { ...DRY_RUN, method: 'POST', body, signal },
+          );
+          mayUseStats = (cascade ?? cascadeIncomplete) === undefined;
+          if (!mayUseStats) continue;
+          const skipped = action === 'reject' && chosen.state === 'all' ? found.stats.dead : 0;
+          setPreview({ count: countIn(found, chosen.state) - skipped, isComplete: true, counted });
+          break;
+        }
+      } catch (error) {
+        if (!signal.aborted) setPreview({ ...COUNTING, error });
       }
-    } catch (error) {
-      setPreview({ count: 0, isComplete: false, error });
-    }
-  }, []);
-  return preview;
+    },
+    [to],
+  );
+  // The user must not be able to confirm the counts of an earlier destination.
+  return last.to === to ? last : COUNTING;
 }
 
 /** Describes the selection, such as `3 ready messages that match “x”`. The count is omitted until it is known. */
-function describeSelection(chosen: MessageSelection, { count, isComplete }: Preview): string {
+function describeSelection(
+  chosen: MessageSelection,
+  { count, isComplete, counted }: Preview,
+): string {
   const { ids, state, search, in: field = 'anywhere' } = chosen;
   if (ids?.length === 1) return `job ${ids[0]}`;
   const kind = ids === undefined ? state : 'selected';
   const noun = { all: 'job', dead: 'dead letter' }[kind] ?? `${kind} job`;
   const what = isComplete ? plural(count, noun) : `${noun}s`;
-  if (search === undefined) return ids === undefined && count > 1 ? `all ${what}` : what;
+  const isAll = ids === undefined && count > 1 && count >= (counted?.totals.matched ?? 0);
+  if (search === undefined) return isAll ? `all ${what}` : what;
   return `${what} matching “${search}”${field === 'anywhere' ? '' : ` in the ${field}`}`;
 }
 
@@ -136,19 +158,29 @@ function Count({ topic, preview }: { topic: string; preview: Preview }) {
   );
 }
 
-function resultOf(action: Action, totals: BulkTotals): string {
-  const { matched, changed, blocked } = totals;
-  const why = republishes(action)
-    ? 'the destination topic is paused or full'
-    : 'the job state changed';
-  const refused = matched - changed - blocked;
-  const skipped = refused > 0 ? ` Skipped ${formatCount(refused)} because ${why}.` : '';
-  const waiting =
-    blocked > 0 ? ` Skipped ${formatCount(blocked)} that must wait for another job.` : '';
-  return withCascade(
-    `${ACTIONS[action].done} ${plural(changed, 'job')}.${skipped}${waiting}`,
-    totals,
+const REFUSALS = {
+  paused: 'publishing to the destination topic is paused',
+  'topic-full': 'the destination topic is full',
+  'message-too-large': 'they are too large for the destination topic',
+};
+
+/** Returns a sentence that starts with `verb` for each reason to skip selected jobs. */
+function describeSkips(verb: string, totals: BulkTotals): string[] {
+  const { matched, changed, blocked, stranded = 0, refusal } = totals;
+  const why = refusal === undefined ? 'their state has changed' : REFUSALS[refusal];
+  const skips = [
+    [matched - changed - blocked, `because ${why}`],
+    [blocked - stranded, 'that must wait for another job'],
+    [stranded, 'that depend on a job that was deleted or is not selected'],
+  ] as const;
+  return skips.flatMap(([count, reason]) =>
+    count > 0 ? `${verb} ${formatCount(count)} ${reason}.` : [],
   );
+}
+
+function resultOf(action: Action, totals: BulkTotals): string {
+  const done = `${ACTIONS[action].done} ${plural(totals.changed, 'job')}.`;
+  return withCascade([done, ...describeSkips('Skipped', totals)].join(' '), totals);
 }
 
 /** Returns the state that an action selects in a list of all states. Scheduled messages run early only if they are chosen. */
@@ -159,20 +191,18 @@ export function narrowState(action: Action, { state, ids }: MessageSelection): s
 }
 
 export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) {
-  const { topic, action, onGone, onClose } = props;
+  const { topic, action, onDone, onClose } = props;
   const { label, verb, suffix, done: past, meaning } = ACTIONS[action];
   const chosen = { ...props.chosen, state: narrowState(action, props.chosen) };
   const [done, setDone] = useState<BulkProgress | undefined>(undefined);
   const lifetime = useLifetime();
-  const preview = usePreview(topic, action, chosen);
+  const [to, setTo] = useState(topic);
+  const request = { action, ...chosen, ...(to && to !== topic && { to }) };
+  const preview = usePreview(topic, request);
+  const skips = preview.counted ? describeSkips('This skips', preview.counted.totals) : [];
   const submit = async (form: FormData) => {
-    const [to, reason] = [editedTextOf(form, 'to', topic), textOf(form, 'reason')];
-    const body = {
-      action,
-      ...chosen,
-      ...(to && to !== topic && { to }),
-      ...(reason && { reason }),
-    };
+    const reason = textOf(form, 'reason');
+    const body = { ...request, ...(reason && { reason }) };
     let progress = done ?? startAfter(preview.counted);
     setDone(progress);
     for await (progress of runBulk({ topic, body, ...continueFrom(progress) }, lifetime))
@@ -183,7 +213,7 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       notify(`Stopped. ${resultOf(action, sum)}`);
       return undefined;
     }
-    if (action === 'delete' && sum.matched === sum.changed) onGone?.();
+    if (sum.changed > 0 && sum.changed === sum.matched) onDone?.(action);
     return resultOf(action, sum);
   };
   return (
@@ -197,9 +227,22 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       onClose={onClose}
     >
       <Count topic={topic} preview={preview} />
+      {skips.length > 0 && <p class="banner warn">{skips.join(' ')}</p>}
       {preview.counted && <CascadeNotice result={preview.counted.totals} />}
+      {action === 'reject' && preview.isComplete && (
+        <RejectLosses rows={[{ topic, changed: preview.count }]} />
+      )}
       <p>{meaning}</p>
-      <ActionFields {...props} />
+      {republishes(action) && (
+        <Field label="Destination topic">
+          <input
+            defaultValue={topic}
+            autocomplete="off"
+            onInput={(event) => setTo(trimEdited(event.currentTarget.value, topic))}
+          />
+        </Field>
+      )}
+      {action === 'reject' && <ReasonField />}
       {done && (
         <>
           <progress aria-label="Progress" value={done.step.progress} />
@@ -211,17 +254,6 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       )}
     </Dialog>
   );
-}
-
-function ActionFields({ action, topic }: BulkProps & { action: Action }) {
-  if (republishes(action)) {
-    return (
-      <Field label="Destination topic">
-        <input name="to" defaultValue={topic} autocomplete="off" />
-      </Field>
-    );
-  }
-  return action === 'reject' ? <ReasonField /> : null;
 }
 
 export function ReasonField() {

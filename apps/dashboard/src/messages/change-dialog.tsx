@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { call, messagePath } from '../api.ts';
 import {
   Choice,
@@ -9,7 +9,8 @@ import {
   timeOf,
 } from '../components/fields.tsx';
 import { Dialog, type DialogProps, DialogButton, numberOf, textOf } from '../components/forms.tsx';
-import type { Message } from './content.ts';
+import { useLifetime } from '../store.ts';
+import { type Message, checkUnedited } from './content.ts';
 import {
   MessageFields,
   attributesOf,
@@ -45,10 +46,17 @@ function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
   const [message] = useState(props.message);
   const [delivery, setDelivery] = useState<keyof typeof DELIVERIES>('same');
   const [expiry, setExpiry] = useState<keyof typeof EXPIRIES>('same');
+  const lifetime = useLifetime();
+  const sent = useRef<string | undefined>(undefined);
   const submit = async (form: FormData) => {
     const content = isContentUnchanged(form, message) ? '{}' : await encodeContent(form);
-    const body = encodeMessage(content, changedFields(form, message));
+    const fields = changedFields(form, message);
+    const body = encodeMessage(content, fields);
     if (body === '{}') return 'No changes to save.';
+    const writesContent = content !== '{}' || fields.attributes !== undefined;
+    // After a lost response, the change that the check would find may be this one.
+    if (writesContent && body !== sent.current) await checkUnedited(props.topic, message, lifetime);
+    sent.current = body;
     await patch(props, body);
     return 'Job updated.';
   };
@@ -93,7 +101,7 @@ function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
  * Returns the edited fields. Unedited fields are `undefined`, so that the request does not overwrite another client's
  * changes.
  */
-function changedFields(form: FormData, message: Message): object {
+function changedFields(form: FormData, message: Message) {
   const [priority, attributes] = [numberOf(form, 'priority'), attributesOf(form)];
   const keepsAttributes = JSON.stringify(attributes) === JSON.stringify(message.attributes);
   return {

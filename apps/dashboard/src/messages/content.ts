@@ -7,6 +7,7 @@ import {
   singleLineJson,
 } from '@rrmq/contract/internal';
 import { type CallOptions, freshnessOf, messagePath, request, topicPath } from '../api.ts';
+import { noteChange } from '../polling.ts';
 
 /** The body and content type of a message or of a schedule's message. */
 export interface Content extends Pick<PeekedBody, 'bodyBase64' | 'contentType'> {
@@ -83,6 +84,18 @@ export async function fetchMessage(
   return parseMessage(await response.text());
 }
 
+/** Throws if another client has edited a message since it was loaded, because the user's change would undo that edit. */
+export async function checkUnedited(topic: string, known: Message, signal: AbortSignal) {
+  const current = await fetchMessage(topic, known.id, signal);
+  const encode = ({ bodyText, bodyBase64, contentType, attributes }: Message): string =>
+    JSON.stringify([bodyText, bodyBase64, contentType, attributes]);
+  if (encode(current) === encode(known)) return;
+  noteChange();
+  throw new Error(
+    'Another user or program has changed the body or the attributes of this job. Close this dialog to see that change.',
+  );
+}
+
 /** Formats a message as a line of an export. */
 export function exportLineOf(
   { bodyText, resultText, progressText, ...fields }: Message,
@@ -102,6 +115,12 @@ export function bytesOf({ bodyText, bodyBase64 }: Content): Uint8Array<ArrayBuff
   const binary = atob(bodyBase64);
   return new Uint8Array(binary.length).map((_, index) => binary.charCodeAt(index));
 }
+
+/** Returns the size of a body in bytes, without decoding it. */
+export const sizeOfBody = ({ bodyText = '', bodyBase64 }: Content): number =>
+  bodyBase64 === undefined
+    ? new Blob([bodyText]).size
+    : (bodyBase64.length / 4) * 3 - (bodyBase64.slice(-2).match(/=/g)?.length ?? 0);
 
 export function base64Of(bytes: Uint8Array): string {
   const PIECE = 0x8000; // Below every JavaScript engine's limit on the number of function arguments.

@@ -3,7 +3,7 @@ import type { PeekedBody } from '@rrmq/contract/internal';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import { Choice, DurationField } from '../components/fields.tsx';
-import { Field, parseJson, textOf } from '../components/forms.tsx';
+import { Field, editedTextOf, exactTextOf, parseJson, textOf } from '../components/forms.tsx';
 import { type Content, base64Of, bytesOf, textIn } from './content.ts';
 
 const JSON_TYPE = 'application/json';
@@ -114,7 +114,7 @@ export function TimingFields({ delayMs, ttlMs }: Record<'delayMs' | 'ttlMs', num
 }
 
 export const attributesOf = (form: FormData): unknown =>
-  parseJson('The attributes are', textOf(form, 'attributes').trim() || '{}');
+  parseJson('The attributes are', textOf(form, 'attributes') || '{}');
 
 const withLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, '\n');
 
@@ -123,8 +123,9 @@ export function isContentUnchanged(form: FormData, original: Content): boolean {
   const { format, text } = draftOf(original);
   return (
     textOf(form, 'format') === format &&
-    withLineFeeds(textOf(form, 'body')) === withLineFeeds(text) &&
-    (format === 'json' || textOf(form, 'contentType') === original.contentType)
+    withLineFeeds(exactTextOf(form, 'body')) === withLineFeeds(text) &&
+    (format === 'json' ||
+      editedTextOf(form, 'contentType', original.contentType) === original.contentType)
   );
 }
 
@@ -152,7 +153,7 @@ export async function encodeContent(form: FormData, original?: Content): Promise
   const [format, file] = [textOf(form, 'format'), form.get('body')];
   const given = textOf(form, 'contentType') || undefined;
   if (!(file instanceof File)) {
-    const text = withLineFeeds(textOf(form, 'body'));
+    const text = withLineFeeds(exactTextOf(form, 'body'));
     if (format === 'json') return encodeJson(text);
     if (format === 'text') return encodeBytes(new TextEncoder().encode(text), given);
     return JSON.stringify({ bodyBase64: text.replaceAll(/\s/g, ''), contentType: given });

@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks';
 import { hasCode } from '../api.ts';
 import { saveFile } from '../components/download.tsx';
 import { DialogButton } from '../components/forms.tsx';
@@ -15,6 +16,7 @@ import { SignalDialog } from '../steps/signal-dialog.tsx';
 import { StepTimeline } from '../steps/step-timeline.tsx';
 import { BodyView, JsonTree } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
+import type { Action } from './bulk-dialog.tsx';
 import { ChangeActions } from './change-dialog.tsx';
 import { ChildCounts } from './child-counts.tsx';
 import { type Message, runMsOf, stateOf } from './content.ts';
@@ -29,6 +31,8 @@ import { type Loaded, useMessage } from './use-message.ts';
 /** Shows one message. If the message is removed, its last known state stays visible. */
 export function MessagePage({ topic: name, id }: { topic: string; id: string }) {
   const { value: seen, error } = useMessage(name, id);
+  // A redriven job can complete before the page has seen it in another state.
+  const [wasRedriven, setRedriven] = useState(false);
   return (
     <>
       <div class="heading">
@@ -40,7 +44,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           <span class="muted">/</span>{' '}
           <span class={id.startsWith('dedup:') ? undefined : 'unbroken'}>{id}</span>
         </h1>
-        {seen && <MessageActions {...seen} />}
+        {seen && <MessageActions {...seen} onRedriven={() => setRedriven(true)} />}
       </div>
       {hasCode(error, 'unknown-message') ? (
         <Empty title="Job not found.">
@@ -58,9 +62,7 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           {seen.topic.isStale && <Stale />}
           {seen.topic.name !== name && <Whereabouts {...seen} />}
           {seen.isGone ? (
-            <p class="banner warn">
-              This job is no longer in its topic. This page shows its last known state.
-            </p>
+            <Departure {...seen} wasRedriven={wasRedriven} />
           ) : (
             <Explanation {...seen} />
           )}
@@ -98,6 +100,21 @@ function Whereabouts({ topic }: Loaded) {
   );
 }
 
+/** Explains why a job has left its topic. */
+function Departure({ message, ending, wasRedriven }: Loaded & { readonly wasRedriven: boolean }) {
+  const isCompleted = ending?.state === 'completed';
+  const isDead = message.state === 'dead';
+  const isRedriven = wasRedriven || (isDead ? isCompleted : message.redrives !== undefined);
+  const outcome = isCompleted ? 'has completed' : 'has completed or been deleted';
+  const explanation = ending?.reason ?? `It ${isRedriven ? 'was redriven and ' : ''}${outcome}.`;
+  return (
+    <p class={isCompleted ? 'banner good' : 'banner warn'}>
+      This job is no longer in its topic. {explanation} The other details below are from before it
+      left.
+    </p>
+  );
+}
+
 function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
   const { id, originalId = id, state, origin, completedAt, death } = message;
   if (steps?.value === undefined) return <Problem error={steps?.error} />;
@@ -115,12 +132,18 @@ function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
   );
 }
 
-function MessageActions({ message, topic: { name }, isGone }: Loaded) {
+function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
+  const { message, isGone } = props;
+  const { name } = props.topic;
   const { id, state } = message;
+  const onDone = (action: Action): void => {
+    if (action === 'delete') go(topicHref(name));
+    if (action === 'redrive') props.onRedriven();
+  };
   return (
     <PageActions>
       {may('manage', name) && !isGone && <ChangeActions topic={name} message={message} />}
-      {may('publish', name) && (
+      {may('publish', name) && !isGone && (
         <DialogButton
           label="Republish"
           dialog={(onClose) => <PublishDialog topic={name} original={message} onClose={onClose} />}
@@ -137,7 +160,7 @@ function MessageActions({ message, topic: { name }, isGone }: Loaded) {
           topic={name}
           chosen={{ ids: [id], state }}
           states={[stateOf(message)]}
-          onGone={() => go(topicHref(name))}
+          onDone={onDone}
         />
       )}
       <button onClick={noteChange}>Refresh</button>
@@ -189,7 +212,9 @@ function Progress({ state, progressText }: Message) {
   );
 }
 
-function Fields({ message, topic }: Loaded) {
+function Fields({ message, topic, isGone, ending }: Loaded) {
+  const goneState = ending?.state === 'completed' ? 'completed' : 'gone';
+  const shownState = isGone ? goneState : stateOf(message);
   const { state, key, worker, failures, flow, startedAt, publishedAt, attributes } = message;
   const { name: jobName, ...otherAttributes } = attributes;
   const { maxFailures = topic.settings.maxFailures } = message;
@@ -208,7 +233,7 @@ function Fields({ message, topic }: Loaded) {
   );
   const fields = {
     Name: jobName === undefined ? undefined : linkTo('attribute', `name=${jobName}`, jobName),
-    State: <span class={`pill ${stateOf(message)}`}>{stateOf(message)}</span>,
+    State: <span class={`pill ${shownState}`}>{shownState}</span>,
     Redrives: message.redrives,
     Flow: flow && (
       <a href={flowHref(flow.id, flow.step)}>

@@ -9,9 +9,6 @@ import {
   numberOf,
   textOf,
 } from '../components/forms.tsx';
-import { messageOf } from '../components/notices.tsx';
-import { go, topicHref } from '../route.ts';
-import { may } from '../session.ts';
 import type { Message } from './content.ts';
 import { DedupFields, readDedupFields } from './dedup-fields.tsx';
 import {
@@ -21,6 +18,7 @@ import {
   encodeContent,
   encodeMessage,
 } from './message-fields.tsx';
+import { OriginalFields, useReplacement } from './republishing.tsx';
 import { RetryFields, overridesOf } from './retry-fields.tsx';
 
 interface Props extends DialogProps {
@@ -41,7 +39,9 @@ function remainingTimes({ state, until, expiresAt }: Partial<Message> = {}) {
   };
 }
 
-export function PublishDialog({ topic, original, onClose }: Props) {
+export function PublishDialog({ topic, onClose, ...props }: Props) {
+  const [original] = useState(props.original);
+  const replacement = useReplacement(topic, original);
   const [{ delayMs, ttlMs }] = useState(() => remainingTimes(original));
   const submit = async (form: FormData) => {
     const body = encodeMessage(await encodeContent(form, original), {
@@ -54,30 +54,28 @@ export function PublishDialog({ topic, original, onClose }: Props) {
       ...overridesOf(form),
       ...readDedupFields(form),
     });
+    await replacement.check();
     const { messages } = await call<'publishMessages'>(`${topicPath(topic)}/messages`, {
       method: 'POST',
       body,
     });
     const [{ id, duplicate, replaced } = {}] = messages;
     // The original may be the job that has the deduplication ID, so it must not be deleted.
-    if (replaced) return `Replaced job ${id}.`;
+    const kept = replacement.isChosen ? ' The original was not deleted.' : '';
+    if (replaced) return `Replaced job ${id}.${kept}`;
     if (duplicate && textOf(form, 'dedupId') !== '')
-      return `Published nothing, because job ${id} has the same deduplication ID.`;
-    const result = `Published job ${id}.`;
-    if (original === undefined || !form.has('replaces')) return result;
-    const state = original.state === 'completed' ? 'completed' : 'all';
-    const removal = { action: 'delete', state, ids: [original.id] };
-    await call(`${topicPath(topic)}/bulk`, {
-      method: 'POST',
-      body: removal,
-    }).catch((error: unknown) => {
-      throw new Error(`${result} The original could not be deleted. ${messageOf(error)}`);
-    });
-    go(topicHref(topic));
-    return `${result} The original was deleted.`;
+      return `Published nothing, because job ${id} has the same deduplication ID.${kept}`;
+    return replacement.finish(`Published job ${id}.`);
   };
   return (
-    <Dialog title={`Publish to ${topic}`} action="Publish" submit={submit} onClose={onClose}>
+    <Dialog
+      title={`Publish to ${topic}`}
+      action="Publish"
+      isDangerous={replacement.isChosen}
+      isBlocked={replacement.isBlocked}
+      submit={submit}
+      onClose={onClose}
+    >
       <MessageFields original={original}>
         <Field label="Key">
           <input name="key" defaultValue={original?.key ?? ''} autocomplete="off" />
@@ -89,17 +87,7 @@ export function PublishDialog({ topic, original, onClose }: Props) {
       </div>
       <RetryFields original={original} />
       <DedupFields />
-      {original?.dedupId !== undefined && (
-        <p class="muted">
-          The deduplication ID is not copied, because the topic would discard the copy as a
-          duplicate.
-        </p>
-      )}
-      {original && may('manage', topic) && (
-        <label class="check">
-          <input type="checkbox" name="replaces" /> Delete the original after publishing
-        </label>
-      )}
+      {original && <OriginalFields topic={topic} original={original} replacement={replacement} />}
     </Dialog>
   );
 }

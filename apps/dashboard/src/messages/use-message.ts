@@ -1,10 +1,16 @@
-import type { Diagnosis, TopicBody } from '@rrmq/contract/internal';
+import type { Diagnosis, JobStatusBody, TopicBody } from '@rrmq/contract/internal';
 import { useRef, useState } from 'preact/hooks';
 import { freshnessOf, hasCode, messagePath, read, topicPath } from '../api.ts';
+import { readEvents } from '../event-stream.ts';
 import { type Attempt, attempt, fetchDiagnosis } from '../observations.ts';
 import { type Polled, changes, usePoll } from '../polling.ts';
 import { type StepList, type StepCache, fetchSteps } from '../steps/job-steps.ts';
-import { type Message, fetchMessage, fetchPage } from './content.ts';
+import { type Message, fetchMessage, fetchPage, sizeOfBody } from './content.ts';
+
+/** Any client can edit a body, so every poll loads it again, unless it is larger than this. */
+const POLLED_BODY_BYTES_MAX = 64 * 1024;
+
+type Ending = Pick<JobStatusBody, 'state' | 'reason'>;
 
 export interface Loaded {
   readonly message: Message;
@@ -12,6 +18,8 @@ export interface Loaded {
   readonly topic: TopicBody & { readonly isStale: boolean };
   /** Whether the message has been removed since the page opened. `message` is then its last known state. */
   readonly isGone: boolean;
+  /** How a removed message ended, if the node knows. */
+  readonly ending?: Ending | undefined;
   readonly steps?: Attempt<StepList> | undefined;
   readonly diagnosis?: Diagnosis | undefined;
 }
@@ -21,7 +29,7 @@ type Located = Pick<Loaded, 'message' | 'topic'>;
 const isSettled = ({ message, isGone, steps }: Loaded): boolean =>
   isGone || (message.state === 'completed' && steps?.error === undefined);
 
-/** Loads a job and follows it through redrives and moves. The body can be large, so it is loaded again only when needed. */
+/** Loads a job and follows it through redrives and moves. */
 export function useMessage(name: string, id: string): Polled<Loaded> {
   const last = useRef<{ loaded: Loaded; change: number } | undefined>(undefined);
   const reference = useRef(id);
@@ -40,7 +48,8 @@ export function useMessage(name: string, id: string): Polled<Loaded> {
       loaded = await addDetails(found, cache, signal);
     } catch (error) {
       if (known === undefined || !hasCode(error, 'unknown-message')) throw error;
-      loaded = { ...known, isGone: true };
+      const ending = known.ending ?? (await attempt(fetchEnding(name, known, signal))).value;
+      loaded = { ...known, isGone: true, ending };
     }
     signal.throwIfAborted();
     // A change of state would remove the button that owns an open dialog, and with it the user's input.
@@ -60,11 +69,23 @@ async function locate(name: string, id: string, signal: AbortSignal): Promise<Lo
     : locate(message.topic, message.id, signal);
 }
 
-/** Returns the current state of a message without loading its body, or `undefined` if it has completed or left. */
+/** Asks how a job ended. Only the stream that watches a job reports that, and it ends at once if the job is gone. */
+async function fetchEnding(name: string, { message }: Located, signal: AbortSignal) {
+  let ending: Ending | undefined;
+  const options = { query: { steps: false }, signal };
+  await readEvents(`${messagePath(name, message.id)}/watch`, options, ({ event, data }) => {
+    if (event === 'change') ending = JSON.parse(data) as JobStatusBody;
+  });
+  return ending;
+}
+
+/** Returns the current state of a message without loading its large body, or `undefined` if it must be loaded again. */
 async function update(
   { message: known, topic: { name } }: Located,
   signal: AbortSignal,
 ): Promise<Located | undefined> {
+  const sizeBytes = sizeOfBody(known);
+  if (sizeBytes <= POLLED_BODY_BYTES_MAX) return undefined;
   const topic = await read<'getTopic'>(topicPath(name), { signal });
   const query = {
     state: 'all',
@@ -74,7 +95,7 @@ async function update(
     ...freshnessOf(topic, 'leader'),
   };
   const [next] = (await fetchPage(name, query, signal)).messages;
-  if (next?.sequence !== known.sequence) return undefined;
+  if (next?.sequence !== known.sequence || next.sizeBytes !== sizeBytes) return undefined;
   const { bodyText, bodyBase64, contentType } = known;
   return {
     topic,

@@ -87,7 +87,7 @@ function FirstSteps() {
   const steps = {
     'Create a topic': curlLine('PUT', 'topics/orders'),
     'Publish a job': curlLine('POST', 'topics/orders/messages', '{"body":{"order":1}}'),
-    'Start a worker': workLine(),
+    'Start a worker, with your handler in place of <program>': workLine('orders'),
   };
   return (
     <section class="card first-steps" aria-labelledby="first-steps">

@@ -62,9 +62,7 @@ export function listPageLink({ kind, topic, schedule }: Problem): Control[] {
     const href = mayOpenSchedule(topic) ? scheduleHref(schedule) : schedulesHref({ topic });
     return [{ text: 'View schedule', href }];
   }
-  return ABOUT_WORKERS.has(kind)
-    ? [{ text: 'View workers', href: workersHref({ search: topic }) }]
-    : [];
+  return ABOUT_WORKERS.has(kind) ? [{ text: 'View workers', href: workersHref({ topic }) }] : [];
 }
 
 export const listExampleLink = ({ topic, messageId }: Problem): Control[] =>

@@ -127,7 +127,7 @@ function planOf(form: FormData, { topic, existing }: Start) {
   return {
     topic: editedTextOf(form, 'topic', topic),
     cron: editedTextOf(form, 'cron', existing?.cron) || undefined,
-    timeZone: textOf(form, 'timeZone').trim() || undefined,
+    timeZone: textOf(form, 'timeZone') || undefined,
     everyMs: durationOf(form, 'everyMs'),
     at: timeOf(form, 'at', existing?.at),
   };
@@ -219,6 +219,16 @@ function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedul
     },
     [JSON.stringify(plan)],
   );
+  const isOverdue = typeof shown !== 'string' && Date.parse(shown.at ?? '') <= Date.now();
+  if (isOverdue) {
+    return (
+      <div class="banner preview warn" role="status">
+        This time has passed, so the job is published as soon as you{' '}
+        {existing?.paused ? 'resume' : 'save'} the schedule. If you turn off catching up, the run is
+        skipped as missed.
+      </div>
+    );
+  }
   return (
     <div class="banner preview" role="status">
       {typeof shown === 'string' ? (

@@ -12,6 +12,7 @@ import { Pairs } from '../components/pairs.tsx';
 import { Time } from '../components/time.tsx';
 import { formatCount, plural } from '../format.ts';
 import { ACTIONS, ReasonField } from '../messages/bulk-dialog.tsx';
+import { RejectLosses } from '../messages/reject-losses.tsx';
 import { noteChange, pause } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
@@ -275,6 +276,7 @@ function Plan({ action, plan }: Pick<FilterChange, 'action'> & { plan: BulkProgr
         </tbody>
       </table>
       <CascadeNotice result={plan.totals} />
+      {action === 'reject' && isComplete && <RejectLosses rows={plan.totals.topics} />}
       {!isComplete && <p role="status">Counting…</p>}
       {stranded > 0 && (
         <p class="banner warn">

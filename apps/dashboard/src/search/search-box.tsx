@@ -19,7 +19,7 @@ export function SearchBox() {
       class="search-box"
       role="search"
       aria-label="All topics"
-      onSubmit={onSubmit((form) => openSearch({ search: textOf(form, 'search').trim() }))}
+      onSubmit={onSubmit((form) => openSearch({ search: textOf(form, 'search') }))}
     >
       <input
         name="search"

@@ -17,7 +17,7 @@ export function SignalDialog({ job, onClose, wait }: DialogProps & { job: Job; w
   const [append, setAppend] = useState(wait?.queue !== undefined);
   const submit = async (form: FormData) => {
     const name = editedTextOf(form, 'name', initialName);
-    const payload = textOf(form, 'payload').trim() || 'null';
+    const payload = textOf(form, 'payload') || 'null';
     parseJson('The payload is', payload);
     const dedupId = textOf(form, 'dedupId') || undefined;
     const { duplicate } = await call<'sendSignal'>(`${messagePath(job.topic, job.id)}/signals`, {

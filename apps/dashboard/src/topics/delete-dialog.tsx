@@ -66,16 +66,17 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
   const [typed, setTyped] = useState('');
   // Ask for the word "delete" instead if the topic name is long or hard to type.
   const word = /^[!-~]{1,40}$/.test(topic.name) ? topic.name : 'delete';
+  // The response counts only unfinished jobs and dead letters.
+  const completed = countIn(topic, 'completed');
+  const describeJobs = (count: number): string =>
+    `its ${plural(count, 'job')}${completed > 0 ? `, as well as ${plural(completed, 'completed job')}` : ''}`;
   const submit = async () => {
     const { messages, ...cascade } = await call<'deleteTopic'>(topicPath(topic.name), {
       method: 'DELETE',
       headers: { 'If-Match': etagOf(topic) },
     });
     go(topicsHref());
-    return withCascade(
-      `Deleted topic “${topic.name}” and its ${plural(messages, 'job')}.`,
-      cascade,
-    );
+    return withCascade(`Deleted topic “${topic.name}” and ${describeJobs(messages)}.`, cascade);
   };
   return (
     <Dialog
@@ -86,7 +87,9 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
       submit={submit}
       onClose={onClose}
     >
-      <p>This permanently deletes the topic and its {plural(countIn(topic, 'all'), 'job')}.</p>
+      {preview.result && (
+        <p>This permanently deletes the topic and {describeJobs(preview.result.messages)}.</p>
+      )}
       <CascadeNotice result={preview.result} error={error ?? preview.error} />
       <DependentList
         title={`Runs of ${plural(schedules.length, 'schedule')} will fail until the topic is created again:`}
@@ -100,7 +103,7 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
         <input
           autocomplete="off"
           autocapitalize="off"
-          onInput={(event) => setTyped(event.currentTarget.value)}
+          onInput={(event) => setTyped(event.currentTarget.value.trim())}
         />
       </Field>
     </Dialog>

@@ -5,7 +5,9 @@ import { call, topicPath } from '../api.ts';
 import { NumberField } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, act, numberOf, textOf } from '../components/forms.tsx';
 import { formatCount, plural } from '../format.ts';
+import { fetchPage } from '../messages/content.ts';
 import { may } from '../session.ts';
+import { useLifetime } from '../store.ts';
 
 type Task = V1ReplyOf<'startMove'>;
 
@@ -47,19 +49,40 @@ export function LastMove({ topic, task }: { topic: string; task: Task }) {
   );
 }
 
+/** Throws if a move would stop at its first job. A move has no dry run, so this asks for the state of the destination. */
+async function checkDestination(name: string | undefined): Promise<void> {
+  if (name === undefined)
+    throw new RangeError(
+      'Enter a destination topic. The first ready job was not dead-lettered from another topic, so it has no topic to return to.',
+    );
+  const { paused } = await call<'getTopic'>(topicPath(name));
+  if (paused.publishing)
+    throw new Error(`No job can move, because publishing to topic “${name}” is paused.`);
+}
+
 export function MoveDialog({ topic, onClose }: DialogProps & { readonly topic: TopicBody }) {
+  const { ready } = topic.stats;
+  const lifetime = useLifetime();
   const submit = async (form: FormData) => {
     const body = { to: textOf(form, 'to') || undefined, ratePerSecond: numberOf(form, 'rate') };
+    const query = { state: 'ready', limit: 1, preview: 1 };
+    const [first] = (await fetchPage(topic.name, query, lifetime)).messages;
+    if (first) await checkDestination(body.to ?? first.origin?.topic);
     const { total } = await call<'startMove'>(movesPath(topic.name), { method: 'POST', body });
     return `Started moving ${plural(total, 'job')}.`;
   };
   return (
     <Dialog
       title={`Move the ready jobs of ${topic.name}`}
-      action={`Move ${plural(topic.stats.ready, 'job')}`}
+      action={`Move ${plural(ready, 'job')}`}
+      isBlocked={ready === 0}
       submit={submit}
       onClose={onClose}
     >
+      <p>
+        The jobs move in the background and keep their IDs. The move stops at the first job that its
+        destination does not accept, and the remaining jobs stay here.
+      </p>
       <Field
         label="Destination topic"
         hint="Leave this empty to return each dead-lettered job to the topic that it came from."

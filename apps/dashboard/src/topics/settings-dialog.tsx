@@ -89,7 +89,7 @@ const READERS: Partial<Record<TopicSetting['kind'], Reader>> = {
   failures: failuresOf,
   switch: (form, name) => form.has(name) || undefined,
   tags: (form, name) =>
-    textOf(form, name).trim() === '' ? undefined : parseJson('The tags are', textOf(form, name)),
+    textOf(form, name) === '' ? undefined : parseJson('The tags are', textOf(form, name)),
   fraction: (form, name) => fractionOf(form, name) || undefined,
   size: sizeOf,
   topic: textOf,
@@ -165,6 +165,8 @@ function throwWithLabels(error: unknown): never {
 export const etagOf = ({ number, version }: TopicBody): string => `"${number}-${version}"`;
 
 interface Preview {
+  /** The request that was previewed. The user can edit the form while the preview loads. */
+  readonly body: string;
   readonly settings: TopicSettingsBody;
   readonly losses: readonly string[];
 }
@@ -185,14 +187,15 @@ export function SettingsDialog(props: Props) {
   const changed = preview && listChanges(topic.settings, preview.settings);
   const dropPreview = () => setPreview(undefined);
   const submit = async (form: FormData) => {
-    const dryRun = preview === undefined;
+    const body = JSON.stringify(readSettings(form, topic.settings));
+    const dryRun = preview?.body !== body;
     const { settings } = await call<'putTopic'>(topicPath(topic.name), {
       method: 'PUT',
       query: { dryRun },
-      body: readSettings(form, topic.settings),
+      body,
       headers: { 'If-Match': etagOf(topic) },
     }).catch(throwWithLabels);
-    if (dryRun) setPreview({ settings, losses: await findLosses(topic.name, settings) });
+    if (dryRun) setPreview({ body, settings, losses: await findLosses(topic.name, settings) });
     return dryRun ? undefined : 'Settings saved.';
   };
   const losses = preview?.losses ?? [];

@@ -1,6 +1,7 @@
 import type { SubscriptionBody, SubscriptionsBody, TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, freshnessOf, ifMatch, saveDefinition, subscriptionPath, topicPath } from '../api.ts';
+import { useDryRun } from '../components/cascade.tsx';
 import { Choice } from '../components/fields.tsx';
 import {
   Dialog,
@@ -168,8 +169,8 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
   const filterText = JSON.stringify(existing?.filter ?? {});
   const submit = async (form: FormData) => {
     const source = existing?.source ?? textOf(form, 'source');
-    const filter = parseJson('The filter is', textOf(form, 'filter').trim() || '{}');
-    const patterns = textOf(form, 'match').trim();
+    const filter = parseJson('The filter is', textOf(form, 'filter') || '{}');
+    const patterns = textOf(form, 'match');
     const definition = {
       filter,
       whenFull,
@@ -195,7 +196,7 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
       {existing === undefined && (
         <Field
           label="Source topic"
-          hint="New jobs published to the source are copied to this topic."
+          hint="New jobs published to the source are copied to this topic. The source's setting “After fan-out” decides whether it keeps them too."
         >
           <input
             name="source"
@@ -228,6 +229,7 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
           autocomplete="off"
         />
       </Field>
+      {existing && <ForwardingNotice source={existing.source} />}
       <Choice
         name="whenFull"
         label="When the subscriber is paused or full"
@@ -248,6 +250,17 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
   );
 }
 
+/** Warns if the source discards the jobs that a subscription no longer takes. */
+function ForwardingNotice({ source }: { source: string }) {
+  const { result } = useDryRun((signal) => call<'getTopic'>(topicPath(source), { signal }));
+  return result?.settings.onCopied === 'remove-all' ? (
+    <p class="banner warn" role="status">
+      <bdi>{source}</bdi> only forwards jobs, so it permanently discards every new job that no
+      subscriber takes.
+    </p>
+  ) : null;
+}
+
 function RemoveDialog(props: DialogProps & SubscriptionBody) {
   const { topic, source, onClose } = props;
   const submit = async () => {
@@ -266,6 +279,7 @@ function RemoveDialog(props: DialogProps & SubscriptionBody) {
         <bdi>{topic}</bdi> will stop receiving copies from <bdi>{source}</bdi>. Jobs that were
         already copied are kept.
       </p>
+      <ForwardingNotice source={source} />
     </Dialog>
   );
 }

@@ -62,26 +62,37 @@ export function TopicActions({ topic }: { topic: TopicBody }) {
   );
 }
 
-function PauseDialog({ topic: { name, paused }, onClose }: Props) {
-  const isPaused = paused.publishing || paused.receiving;
+const SIDES = ['publishing', 'receiving'] as const;
+
+function PauseDialog({ topic, onClose }: Props) {
+  // Only the boxes that the user changes are sent, so that another client's pause is not undone.
+  const [{ name, paused }] = useState(topic);
   const submit = async (form: FormData) => {
-    for (const side of ['publishing', 'receiving'] as const) {
+    let now: Record<(typeof SIDES)[number], boolean> = topic.paused;
+    for (const side of SIDES) {
       const replacesRestorePause = side === 'receiving' && paused.byRestore;
       if (form.has(side) === paused[side] && !replacesRestorePause) continue;
       const path = `${topicPath(name)}/${form.has(side) ? 'pause' : 'resume'}`;
-      await call(path, { method: 'POST', body: { [side]: true } });
+      now = (await call<'pauseTopic'>(path, { method: 'POST', body: { [side]: true } })).paused;
     }
-    return form.has('publishing') || form.has('receiving') ? 'Topic paused.' : 'Topic resumed.';
+    const sides = SIDES.filter((side) => now[side]);
+    return sides.length === 0 ? 'Topic resumed.' : `Topic paused for ${sides.join(' and ')}.`;
   };
   return (
     <Dialog title="Pause or resume topic" action="Apply" submit={submit} onClose={onClose}>
       <label class="check">
-        <input type="checkbox" name="publishing" /> Pause publishing (new jobs are rejected)
+        <input type="checkbox" name="publishing" defaultChecked={paused.publishing} /> Pause
+        publishing (new jobs are rejected)
       </label>
       <label class="check">
-        <input type="checkbox" name="receiving" defaultChecked={!isPaused} /> Pause receiving
-        (consumers can still settle leased jobs)
+        <input
+          type="checkbox"
+          name="receiving"
+          defaultChecked={paused.receiving || !paused.publishing}
+        />{' '}
+        Pause receiving (consumers can still settle leased jobs)
       </label>
+      {(paused.publishing || paused.receiving) && <p class="muted">Clear a box to resume.</p>}
       {paused.byRestore && (
         <p class="banner warn">
           A restore paused this topic. Either choice replaces that pause and ends overdue sleeps and
@@ -110,7 +121,7 @@ function PurgeDialog({ topic, onClose }: Props) {
   return (
     <Dialog
       title={`Purge ${topic.name}?`}
-      action={`Purge ${plural(countIn(topic, state), 'job')}`}
+      action={preview.result ? `Purge ${plural(preview.result.purged, 'job')}` : 'Purge'}
       isDangerous
       isBlocked={preview.result === undefined}
       submit={submit}
@@ -128,7 +139,8 @@ function PurgeDialog({ topic, onClose }: Props) {
       </Field>
       <p>
         This permanently deletes every job in the chosen state, regardless of any search or
-        selection. The topic and its settings are kept.
+        selection, and including any that arrive before you confirm. The topic and its settings are
+        kept.
         {state === 'all' && countIn(topic, 'completed') > 0 && ' So are its completed jobs.'}
       </p>
       <CascadeNotice {...preview} />
@@ -149,8 +161,7 @@ export function CreateTopic() {
 
 function CreateDialog({ onClose }: DialogProps) {
   const create = async (form: FormData) => {
-    // A pasted name often ends with a space, which would create a look-alike of an existing topic.
-    const name = textOf(form, 'name').trim();
+    const name = textOf(form, 'name');
     await call(topicPath(name), { method: 'PUT', body: {}, headers: { 'If-None-Match': '*' } });
     go(topicHref(name));
     return `Topic “${name}” created.`;

@@ -27,7 +27,14 @@ export function TopicsPage({ query }: { query: Query }) {
     async (signal) => {
       const [topics, problems] = await Promise.all([
         read<'listTopics'>('topics', {
-          query: { search, filter, sort, reverse, cursor: after, limit: PAGE_TOPICS },
+          query: {
+            search: search?.trim() || undefined,
+            filter,
+            sort,
+            reverse,
+            cursor: after,
+            limit: PAGE_TOPICS,
+          },
           signal,
         }),
         fetchProblems(undefined, signal),

@@ -1,6 +1,6 @@
 import type { WorkerBody, WorkerList } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
-import { connection } from '../api.ts';
+import { connection, quoted } from '../api.ts';
 import { Name } from '../components/name.tsx';
 import { CommandLine, Empty, Problem } from '../components/notices.tsx';
 import { formatCount, plural } from '../format.ts';
@@ -9,34 +9,60 @@ import { usePoll } from '../polling.ts';
 import { type Query, workersHref } from '../route.ts';
 import { WorkerTable, heldBy } from './worker-table.tsx';
 
-/** Returns a command that starts a worker for the example topic. */
-export const workLine = (): string =>
-  `rrmq work orders --url '${connection.value.base.slice(0, -1)}' -- cat`;
+/**
+ * Returns the command that starts a worker. The shell rejects it until the user names a handler, because any stand-in,
+ * such as `cat`, would complete real jobs without doing their work.
+ */
+export const workLine = (topic: string | undefined): string =>
+  `rrmq work ${topic === undefined ? '<topic>' : quoted(topic)} --url ${quoted(connection.value.base.slice(0, -1))} -- <program>`;
 
-export function WorkersPage({ query: { search } }: { query: Query }) {
-  const { value: list, error } = usePoll((signal) => fetchWorkers(undefined, signal), []);
-  const workers = list?.workers.filter((worker) => matches(worker, search ?? '')) ?? [];
+async function fetchLists(topic: string | undefined, signal: AbortSignal) {
+  const all = await fetchWorkers(undefined, signal);
+  return { topic, all, own: topic === undefined ? all : await fetchWorkers(topic, signal) };
+}
+
+/** Lists the workers of all topics or of one. If that topic has none, lists the others, which may have a wrong topic name. */
+export function WorkersPage({ query }: { query: Query }) {
+  const { search } = query;
+  const { value, error } = usePoll((signal) => fetchLists(query.topic, signal), [query.topic]);
+  const { topic, all, own } = value ?? {};
+  const list = own?.total === 0 ? all : own;
+  const workers = list?.workers.filter((worker) => matches(worker, search?.trim() ?? '')) ?? [];
   return (
     <>
       <div class="heading">
-        <h1>Workers</h1>
+        <h1>
+          {topic === undefined ? (
+            'Workers'
+          ) : (
+            <>
+              <a href={workersHref()}>Workers</a> <span class="muted">/</span> <Name text={topic} />
+            </>
+          )}
+        </h1>
         <div class="actions">
           <input
             type="search"
             aria-label="Search workers by name, address or topic"
             placeholder="Name or topic"
             value={search ?? ''}
-            onInput={({ currentTarget: { value } }) =>
-              location.replace(workersHref({ search: value }))
+            onInput={({ currentTarget: { value: typed } }) =>
+              location.replace(workersHref({ ...query, search: typed }))
             }
           />
         </div>
       </div>
       <Problem error={error} />
-      {list?.total === 0 && (
-        <Empty title="No workers are connected.">
-          <p>A worker appears here as soon as it asks for jobs. To start one, run:</p>
-          <CommandLine line={workLine()} />
+      {own?.total === 0 && (
+        <Empty
+          title={all?.total === 0 ? 'No workers are connected.' : 'This topic has no workers.'}
+        >
+          <p>
+            A worker appears here as soon as it asks for jobs. Start your application's worker, or
+            run this command with your handler in place of <code>{'<program>'}</code>:
+          </p>
+          <CommandLine line={workLine(topic)} />
+          {all?.total !== 0 && <p>Check whether one of the workers below has the wrong topic.</p>}
         </Empty>
       )}
       {list && list.total > 0 && workers.length === 0 && (

@@ -1,0 +1,38 @@
+import { call, topicPath } from '../api.ts';
+import { useDryRun } from '../components/cascade.tsx';
+import { Problem } from '../components/notices.tsx';
+import { plural } from '../format.ts';
+
+interface Rejected {
+  readonly topic: string;
+  readonly changed: number;
+}
+
+async function findLosses(rows: readonly Rejected[], signal: AbortSignal): Promise<string[]> {
+  const losses: string[] = [];
+  for (const { topic, changed } of rows) {
+    const { settings, stats } = await call<'getTopic'>(topicPath(topic), { signal });
+    const kept = settings.deadRetention?.maxMessages ?? Infinity;
+    const deleted = stats.dead + changed - kept;
+    if (deleted > 0)
+      losses.push(
+        `Topic “${topic}” keeps only ${plural(kept, 'dead letter')}, so this permanently deletes ${plural(deleted, 'job')}.`,
+      );
+  }
+  return losses;
+}
+
+/** Warns of the dead letters that a topic's `deadRetention` deletes to make room for rejected jobs. */
+export function RejectLosses({ rows }: { rows: readonly Rejected[] }) {
+  const { result = [], error } = useDryRun((signal) => findLosses(rows, signal));
+  return (
+    <>
+      <Problem error={error} />
+      {result.map((loss) => (
+        <p key={loss} class="banner bad" role="status">
+          {loss}
+        </p>
+      ))}
+    </>
+  );
+}
