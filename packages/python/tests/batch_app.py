@@ -37,6 +37,10 @@ def start_timed(urls: str, topic: str) -> rrmq.Worker:
     return rrmq.connect(urls).topic(topic).start_batch(handle, job_timeout=1)
 
 
+def start_by_key(urls: str, topic: str) -> rrmq.Worker:
+    return rrmq.connect(urls).topic(topic).start_batch(handle, job_timeout=1, by_key=True)
+
+
 async def start_async(urls: str, topic: str) -> rrmq.AsyncWorker:
     async def handle_async(jobs: list[Any]) -> None:
         await asyncio.to_thread(handle, jobs)

@@ -97,7 +97,7 @@ def start(client: Any, request: Json) -> Any:
         return end(plan.get("ending", ""))
 
     given = request["options"]
-    names = {"maxSize": "max_size", "concurrency": "concurrency"}
+    names = {"maxSize": "max_size", "concurrency": "concurrency", "byKey": "by_key"}
     durations = {"maxWaitMs": "max_wait", "jobTimeoutMs": "job_timeout"}
     options = {names[name]: given[name] for name in given.keys() - durations.keys()}
     options |= {durations[name]: given[name] / 1000 for name in given.keys() & durations.keys()}

@@ -47,6 +47,14 @@ def test_a_killed_batch_fails_once_and_only_its_bad_job_dies(
     assert not any(map(is_alive, story.list_starts("hang")))
 
 
+@pytest.mark.parametrize("body", ["hang", "freeze"])
+def test_a_killed_batch_of_one_key_fails_only_its_first_job(story: Story, body: str) -> None:
+    bad, *later = story.topic.publish_many([body, "good", "good"], key="key")
+    story.start("batch_app:start_by_key")
+    assert story.wait_for(bad.id, "dead")["failures"] == 2
+    assert [story.wait_for(each.id, "completed")["failures"] for each in later] == [0, 0]
+
+
 def test_a_job_that_the_handler_has_acked_survives_the_kill(story: Story) -> None:
     acked, bad = story.topic.publish_many(["ack", "hang"], max_failures=1)
     story.start("batch_app:start_timed")

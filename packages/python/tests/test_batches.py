@@ -16,6 +16,7 @@ from cluster import ROOT, TIMEOUT, Cluster, until
 from pydantic import BaseModel, PositiveInt
 
 import rrmq
+from rrmq._transport.transport import Transport
 from rrmq.testing import capture, eager
 
 
@@ -94,6 +95,63 @@ async def test_a_returned_failure_fails_the_batch(async_topic: rrmq.AsyncTopic, 
     assert (await async_topic.message(good.id)).failures == 1
 
 
+def test_a_refused_ack_keeps_the_later_jobs_of_its_key_from_completing(topic: rrmq.Topic) -> None:
+    batches: list[list[int]] = []
+
+    def handle(jobs: list[rrmq.BatchJob[int]]) -> None:
+        batches.append([job.body for job in jobs])
+        if len(batches) == 1:
+            jobs[1].publish("missing-topic", 1)
+
+    *_, last = topic.publish_many([0, 1, 2], key="key", max_failures=3)
+    with topic.start_batch(handle, by_key=True):
+        topic.wait_for(last.id, timeout=TIMEOUT)
+    assert batches == [[0, 1, 2], [1, 2]]
+
+
+def test_a_call_that_waits_for_a_deploy_holds_back_its_key(jobs: rrmq.Topic) -> None:
+    seen: list[int] = []
+
+    @jobs.batch_task(Reading, name="add", key="tenant", by_key=True)
+    def add(calls: list[rrmq.Call[Reading]]) -> None:
+        seen.extend(call.args.value for call in calls)
+
+    first = add.enqueue(1)
+    unfit = jobs.publish({"kwargs": {"value": 2, "unit": "m"}}, name="add", key="tenant")
+    last = add.enqueue(3)
+    with rrmq.start_tasks()[0]:
+        jobs.wait_for(first.id, timeout=TIMEOUT)
+        assert seen == [1]
+        jobs.cancel(unfit.id)
+        jobs.wait_for(last.id, timeout=TIMEOUT)
+    assert seen == [1, 3]
+
+
+def test_a_failed_job_is_not_acked_after_an_outage(topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch) -> None:
+    is_down = threading.Event()
+    request = Transport.request
+
+    async def fail(self: Transport, *args: Any, **kwargs: Any) -> Any:
+        if is_down.is_set():
+            raise rrmq.RrmqError("The cluster is down.", "unavailable", retryable=True)
+        return await request(self, *args, **kwargs)
+
+    def handle(jobs: list[rrmq.BatchJob[int]]) -> None:
+        is_down.set()
+        jobs[0].nack()
+        until(lambda: jobs[0]._delivery.is_interrupted)
+        may_ack.append(jobs[0]._may_ack_late)
+        worker.stop()
+        is_down.clear()
+
+    may_ack: list[bool] = []
+    monkeypatch.setattr(Transport, "request", fail)
+    worker = topic.start_batch(handle, lease=1)
+    topic.publish(1)
+    worker.wait()
+    assert may_ack == [False]
+
+
 def test_stop_waits_for_a_handler_that_has_settled_all_of_its_jobs(topic: rrmq.Topic) -> None:
     ended = threading.Event()
 
@@ -122,6 +180,8 @@ def test_a_batch_is_full_at_16_mib(cluster: Cluster, topic: rrmq.Topic) -> None:
         ({"max_size": "5"}, "max_size must be an integer from 1 to 1000"),
         ({"max_wait": 3601}, "max_wait must be at most 3600 seconds"),
         ({"max_size": 500, "concurrency": 21}, "concurrency must be an integer from 1 to 20"),
+        ({"by_key": "yes"}, "by_key must be True or False"),
+        ({"by_key": True, "prefetch": 5}, "Remove the option prefetch"),
         ({"batch_size": 5}, "Use max_size"),
         ({"middleware": []}, "Wrap the batch handler instead"),
         ({"step_policy": {}}, "Durable steps do not work in a batch"),

@@ -9,6 +9,7 @@ import {
   type BatchHost,
   type BatchWorker,
   type Ending,
+  type Plan,
   type Planner,
   type SharedOptions,
   createBatchHost,
@@ -204,6 +205,86 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       await start({}, () => ({ ending: 'throws-reject' }));
       await waitFor('dead', 1);
       expect(await describeJobs(ids)).toEqual(['dead 0']);
+    });
+  });
+
+  describe('a batch by key', () => {
+    const BY_KEY = { byKey: true, maxSize: 4 };
+
+    const publishKeys = async (...keys: (string | undefined)[]): Promise<string[]> =>
+      (await topic.publishMany(keys.map((key, body) => ({ body, key })))).map(({ id }) => id);
+
+    it('has the jobs of one key in their order, and keys take turns', async () => {
+      await createTopic(0);
+      await publishKeys('a', 'b', 'a', undefined, 'a', 'b', undefined, 'a', 'a');
+      const { batches } = await start(BY_KEY);
+      await waitFor('completed', 9);
+      expect(batches.slice(0, 3).toSorted(([a = 0], [b = 0]) => a - b)).toEqual([
+        [0, 2, 4, 7],
+        [1, 5],
+        [3, 6],
+      ]);
+      expect(batches.slice(3)).toEqual([[8]]);
+    });
+
+    it('is filled by a backlog although there are several workers', async () => {
+      await createTopic(0);
+      await publishKeys(...Array.from({ length: 2412 }, (_, at) => `tenant ${at % 3}`));
+      const all = await Promise.all([1, 2, 3].map(() => start({ byKey: true, maxSize: 100 })));
+      await until('all jobs have run', () => all.flatMap(({ batches }) => batches.flat()).length >= 2412);
+      const batches = all.flatMap((each) => each.batches);
+      expect(batches.filter((bodies) => new Set(bodies.map((at) => at % 3)).size > 1)).toEqual([]);
+      expect(batches).toHaveLength(27);
+    });
+
+    it('waits until it is full', async () => {
+      await createTopic(0);
+      const { batches, started } = await start({ ...BY_KEY, maxWaitMs: HOUR_MS });
+      await publishKeys('a', 'b', 'a');
+      await sleep(200);
+      await publishKeys('a', 'a');
+      await started(1);
+      expect(batches).toEqual([[0, 2, 0, 1]]);
+    });
+
+    it.each<[Plan['settle'], Ending, string]>([
+      [{ 1: 'nack' }, 'returns', 'completed 0, delayed 1, ready 0, ready 0'],
+      [{ 1: 'nack', 2: 'ack', 3: 'reject' }, 'returns', 'completed 0, delayed 1, ready 0, ready 0'],
+      [{ 1: 'reject' }, 'returns', 'completed 0, dead 0, completed 0, completed 0'],
+      [{ 0: 'ack', 2: 'ack' }, 'throws', 'completed 0, delayed 1, ready 0, ready 0'],
+      [{ 0: 'ack', 2: 'ack' }, 'hangs', 'completed 0, delayed 1, ready 0, ready 0'],
+      [{ 0: 'nack' }, 'throws', 'delayed 1, ready 0, ready 0, ready 0'],
+      [{}, 'throws-snooze', 'delayed 0, ready 0, ready 0, ready 0'],
+      [{}, 'returns-unfinished', 'dead 0, dead 0, dead 0, dead 0'],
+    ])('after %j and the ending "%s" leaves %s', async (methods = {}, ending, outcomes) => {
+      await createTopic(0, NO_RETRIES);
+      const ids = await publishKeys('a', 'a', 'a', 'a');
+      const settle = Object.fromEntries(
+        Object.entries(methods).map(([at, method]) => [ids[Number(at)] ?? '', method]),
+      );
+      const timeout = ending === 'hangs' && { jobTimeoutMs: 1000 };
+      const { started } = await start({ ...BY_KEY, ...timeout }, () => ({ settle, ending }));
+      await started(1);
+      await waitFor('leased', 0);
+      expect((await describeJobs(ids)).join(', ')).toBe(outcomes);
+    });
+
+    it('runs a last retry alone, and the later jobs after it', async () => {
+      await createTopic(0, { maxFailures: 2, ...QUICK_RETRIES });
+      await publishKeys('a', 'a', 'a');
+      const { batches } = await start(BY_KEY, ([first]) =>
+        first?.body === 0 ? { ending: 'throws' } : {},
+      );
+      await waitFor('completed', 2);
+      expect(batches).toEqual([[0, 1, 2], [0], [1, 2]]);
+    });
+
+    it('fails like any batch if its jobs have no key', async () => {
+      const ids = await createTopic(2, NO_RETRIES);
+      const { started } = await start(BY_KEY, () => ({ ending: 'throws' }));
+      await started(1);
+      await waitFor('leased', 0);
+      expect(await describeJobs(ids)).toEqual(['delayed 1', 'delayed 1']);
     });
   });
 

@@ -43,7 +43,7 @@ from .protocol import (
 )
 from .reloader import Reloader
 from .retirement import finish_jobs, share_slots
-from .roster import CANCELED, FAILED, LEASED, OVERDUE, RUNNING, Roster
+from .roster import BATCHED, CANCELED, FAILED, LEASED, ORDERED, OVERDUE, RUNNING, Roster
 
 # A frozen process that nothing has killed this long after the hard timeout ends itself.
 ORPHAN_SECONDS = 10
@@ -121,9 +121,9 @@ class Child(Observer):
         if self._roster:
             self._roster.clear(delivery, LEASED)
 
-    def note_batch(self, deliveries: Iterable[Delivery]) -> None:
+    def note_batch(self, deliveries: Iterable[Delivery], *, is_ordered: bool) -> None:
         if self._roster:
-            self._roster.mark_batch(deliveries)
+            self._roster.mark_batch(deliveries, BATCHED | ORDERED if is_ordered else BATCHED)
 
     def note_started(self, consumer: Consumer, delivery: Delivery, *, is_new: bool) -> None:
         if self._roster:

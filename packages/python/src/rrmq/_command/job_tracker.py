@@ -16,7 +16,7 @@ from .._handlers.reports import describe_job
 from .._handlers.settlements import Kind
 from .leases import WorkerClient, extend_leases, settle_leases
 from .protocol import BEAT_SECONDS, EXIT_SECONDS
-from .roster import FAILED, LAST_ATTEMPT, LEASED, OVERDUE, REJECTS, RUNNING, STARTED, Entry, Roster
+from .roster import FAILED, LAST_ATTEMPT, LEASED, ORDERED, OVERDUE, REJECTS, RUNNING, STARTED, Entry, Roster
 
 # A child that is silent for this long has a handler that holds the GIL or blocks the event loop.
 FROZEN_SECONDS = 3 * BEAT_SECONDS
@@ -149,6 +149,8 @@ class JobTracker:
         released = []
         for job in (each for each in self._jobs if each.has(LEASED)):
             is_culprit = culprit is not None and job.call == culprit.call
+            if is_culprit and job.has(ORDERED):
+                culprit = None
             if job.has(FAILED) or (is_culprit and not is_hard):
                 failures[job] = (job.limit.kind, job.limit.reason)
             elif is_culprit:

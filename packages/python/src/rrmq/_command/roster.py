@@ -37,6 +37,8 @@ LAST_ATTEMPT = 128
 REJECTS = 256
 # The job runs in a batch.
 BATCHED = 512
+# Only the first unsettled job of that batch can fail, because the others must follow it.
+ORDERED = 1024
 # An entry is free without any of these flags.
 _IN_USE = LEASED | RUNNING | OVERDUE
 
@@ -144,13 +146,13 @@ class Roster:
                 flags = self._write_limit(index, limit) & ~LAST_ATTEMPT | STARTED | RUNNING
                 self._flags[index] = flags | LAST_ATTEMPT if delivery.is_last_attempt else flags
 
-    def mark_batch(self, deliveries: Iterable[Delivery]) -> None:
+    def mark_batch(self, deliveries: Iterable[Delivery], flags: int) -> None:
         with self._lock:
             self._batch_count += 1
             for delivery in deliveries:
                 if (index := self._indexes.get(delivery)) is not None:
                     self._batches[index] = self._batch_count
-                    self._flags[index] |= BATCHED
+                    self._flags[index] |= flags
 
     def set_limit(self, delivery: Delivery, limit: TimeLimit | None) -> None:
         with self._lock:

@@ -195,7 +195,7 @@ class Supervisor:
         limit_name = "the hard timeout" if is_hard else "the job timeout"
         is_certain = all(each.call == late.call for each in culprits)
         if is_certain and len(culprits) > 1:
-            text = "A batch exceeded %s, so process %d was killed. Its unsettled jobs fail. It had: %s"
+            text = "A batch exceeded %s, so process %d was killed. It had these jobs: %s"
             log.error(text, limit_name, process.popen.pid, names)
         elif is_certain:
             fate = " The job becomes a dead letter." if jobs.is_fatal(late, is_hard=is_hard) else ""

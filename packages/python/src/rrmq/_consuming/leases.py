@@ -195,7 +195,8 @@ class Leases:
                 # Another worker may have the job by now.
                 extended_at = max(each.confirmed_at, self._get_kept_at())
                 if each in self.held and monotonic() - extended_at > self.seconds:
-                    each.interrupt(has_expired=True)
+                    # A job that its batch handler has already failed must not be acked late.
+                    each.interrupt(has_expired=not each.is_decided)
             return False
         for each, token, result in zip(deliveries, tokens, expand_results(response.json()), strict=True):
             if each not in self.held or each.token != token:

@@ -106,7 +106,13 @@ class BatchShape(TypedDict, total=False):
     max_size: int
     """The maximum number of jobs in a batch, up to 1,000. The default is 100."""
     max_wait: Duration
-    """How long the first job may wait in this worker for more jobs, up to one hour. The default is 0."""
+    """How long the first job may wait for more jobs, up to one hour. The default is 0."""
+    by_key: bool
+    """Whether each batch has the jobs of one key, in their order. Jobs without a key form one group.
+
+    At a key concurrency of 1, the first job that fails and all later ones run again, and only the first uses
+    an attempt. The jobs wait for their batch in the cluster instead of in the worker.
+    """
 
 
 class BatchOptions(BatchShape, _SharedOptions, total=False):

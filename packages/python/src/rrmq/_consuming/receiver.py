@@ -79,8 +79,9 @@ class Receiver:
         self.is_limited = False
         # Whether the last request was refused because the topic is paused.
         self.is_topic_paused = False
-        # The average size of the jobs in the last response.
+        # The average size of the jobs in the last response, and whether they must complete in their order.
         self.bytes_each = 0
+        self.is_ordered = False
         # The jobs whose release must take effect before the next request.
         self.releasing: set[Delivery] = set()
         self._transport = transport
@@ -212,7 +213,7 @@ class Receiver:
             return size.note_round_trip(monotonic() - poll.started_at)
         wanted = poll.wanted
         slots = poll.slots
-        options = {"max": wanted, "waitMs": to_ms(poll.wait)}
+        options = {"max": wanted, "waitMs": to_ms(poll.wait), **self._slots.receive_fields}
         if not (self._leases.follows_topic and self._is_lease_reported):
             options["leaseMs"] = to_ms(self._leases.seconds)
         body = encode(options)
@@ -277,6 +278,7 @@ class Receiver:
         deliveries, reply = parse_received(response, sent_at)
         self.is_topic_paused = False
         self.bytes_each = len(response.content) // max(len(deliveries), 1)
+        self.is_ordered = "ordered" in reply
         return deliveries, reply
 
     def _return_acks(self, poll: _Poll, results: list[Json] | None) -> bool:

@@ -193,6 +193,8 @@ class Settler:
             return self._handle_refusal(settlement, result["code"], detail)
         if arguments := settlement.completion or settlement.find_failure():
             self._start_hook(*arguments)
+        if settlement.kind != "progress":
+            settlement.delivery.ended_as = settlement.kind
         self._forget(settlement)
 
     def _forget(self, settlement: Settlement) -> None:
@@ -221,6 +223,7 @@ class Settler:
             log.warning("Job %s in %r: %s", delivery.id, self._topic, reason)
         self._blocked.pop(settlement, None)
         if code in LOST_CODES or settlement.kind != "ack":
+            delivery.ended_as = code
             self._forget(settlement)
             if code in LOST_CODES:
                 delivery.interrupt()

@@ -3,7 +3,7 @@
 import math
 import threading
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from time import monotonic
 from typing import Protocol
 
@@ -25,6 +25,9 @@ class Controls(Protocol):
 
 class Slots:
     """Callers must hold `lock`, which guards the state of the whole consumer."""
+
+    # The fields that each receive request has in addition to its size and its wait.
+    receive_fields: Mapping[str, object] = {}
 
     def __init__(self, controls: Controls, on_return: Callable[[Delivery], None]) -> None:
         """`on_return` is called when a waiting job has a slot again."""

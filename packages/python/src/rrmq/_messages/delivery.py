@@ -88,6 +88,8 @@ class Delivery:
     output: PendingOutput | None = None
     # Once the outcome is decided, anything else that the handler does is ignored.
     is_decided: bool = False
+    # The outcome that the cluster has confirmed, or its reason for ending the lease.
+    ended_as: str | None = None
     is_interrupted: bool = False
     # Whether only the lease's expiry has interrupted the job, and the handler has not been told yet.
     may_ack_late: bool = False

@@ -9,7 +9,7 @@ from .._consuming.async_worker import AsyncJob
 from .._consuming.batches.job import AsyncBatchJob, BaseBatchJob, BatchJob
 from .._consuming.batches.limits import BatchLimits
 from .._consuming.batches.results import check_returned
-from .._consuming.batches.running import finish
+from .._consuming.batches.running import finish, release_behind_break
 from .._consuming.dead_hook import DeadJob
 from .._consuming.job import BaseJob
 from .._consuming.middleware import check_handler
@@ -166,9 +166,10 @@ class Runner:
                 if len(jobs) == 1:
                     raise
                 job._settle_error(error)
-        if not calls:
-            return None
         batch = cast(Delivery, current_delivery.get())
+        release_behind_break(jobs[0]._consumer, batch)
+        if not (calls := [each for each in calls if each.job._is_open]):
+            return None
         if len(jobs) == 1:
             batch.retry_on = jobs[0]._delivery.retry_on = task._rules.retry_on
         if task._rules.timeout:

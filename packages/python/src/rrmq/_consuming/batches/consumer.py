@@ -21,7 +21,8 @@ from ..consumer import TICK_SECONDS, Consumer
 from ..options import WorkerOptions
 from ..timeouts import TimeLimit
 from .limits import BatchLimits
-from .slots import Batch, BatchSlots
+from .ordering import OrderedOutcomes
+from .slots import Batch, BatchSlots, KeyedSlots
 
 # How long the worker trusts what it knows about the topic's rate limits.
 SETTINGS_SECONDS = 5
@@ -43,6 +44,11 @@ class BatchConsumer(Consumer):
         self._limits = limits
         # The batch of each job that has left the buffer.
         self._batches: dict[Delivery, Batch] = {}
+        # The buffered jobs that must complete in their order.
+        self._ordered: set[Delivery] = set()
+        # The started ones, until the last outcome of their batch has been sent.
+        self._orders: dict[Delivery, OrderedOutcomes] = {}
+        self._drained_at = math.inf
         self._is_receiving = True
         self._alarm_at = math.inf
         self._may_have_rate = True
@@ -96,6 +102,9 @@ class BatchConsumer(Consumer):
                 each.awaits_turn = batch.awaits_turn
                 each.on_interrupt = on_interrupt
                 self._batches[each] = batch
+            if batch.jobs[0] in self._ordered:
+                batch.order = OrderedOutcomes(batch.jobs, self._send_outcome)
+                self._orders |= dict.fromkeys(batch.jobs, batch.order)
         # The cluster can prepare the next batch while this one runs.
         self._wake()
         return batch
@@ -110,6 +119,25 @@ class BatchConsumer(Consumer):
             for each in delivery.jobs:
                 super().free(each)
                 del self._batches[each]
+            self._end_order(delivery)
+
+    def decide(self, settlement: Settlement) -> None:
+        delivery = settlement.delivery
+        with self._lock:
+            if (order := self._orders.get(delivery)) is None:
+                self._outcomes.decide(settlement)
+            elif not (delivery.is_decided or delivery in self._outcomes.withheld):
+                order.put(settlement)
+
+    def ack_late(self, ack: Settlement) -> None:
+        with self._lock:
+            ack.delivery.is_decided = ack.delivery.may_ack_late = False
+            self.decide(ack)
+
+    def abandon(self, delivery: Delivery, code: str | None = None) -> None:
+        delivery.ended_as = code
+        super().abandon(delivery, code)
+        self._note_ended(delivery)
 
     def fail_unexpectedly(self, delivery: Delivery, error: BaseException) -> None:
         for each in delivery.jobs:
@@ -137,7 +165,39 @@ class BatchConsumer(Consumer):
         self._notify()
 
     def _create_slots(self) -> BatchSlots:
-        return BatchSlots(self, self._limits)
+        return (KeyedSlots if self._limits.by_key else BatchSlots)(self, self._limits)
+
+    def _send_outcome(self, settlement: Settlement) -> None:
+        settlement.delivery.is_decided = False
+        self._outcomes.decide(settlement)
+
+    def _end_order(self, batch: Delivery) -> None:
+        if order := cast(Batch, batch).order:
+            order.end()
+            self._drop_if_done(order)
+
+    def _drop_if_done(self, order: OrderedOutcomes) -> None:
+        if order.is_done and order.jobs[0] in self._orders:
+            for each in order.jobs:
+                del self._orders[each]
+
+    def _note_ended(self, delivery: Delivery) -> None:
+        with self._lock:
+            self._ordered.discard(delivery)
+            if order := self._orders.get(delivery):
+                order.note_ended(delivery)
+                self._drop_if_done(order)
+
+    def _forget(self, delivery: Delivery) -> None:
+        super()._forget(delivery)
+        self._note_ended(delivery)
+
+    def _is_drained(self) -> bool:
+        """Gives the outcomes that wait for their predecessors some time, unless those are blocked."""
+        if not super()._is_drained():
+            return False
+        self._drained_at = min(self._drained_at, monotonic())
+        return not self._orders or monotonic() - self._drained_at > SILENCE_SECONDS
 
     def _add(self, deliveries: list[Delivery]) -> None:
         if not deliveries:
@@ -148,6 +208,8 @@ class BatchConsumer(Consumer):
             for each in deliveries:
                 each.awaits_turn = True
             self._leases.held.update(deliveries)
+            if self._receiver.is_ordered:
+                self._ordered.update(deliveries)
             self._slots.collect(deliveries, self._receiver.bytes_each, self.lease)
         self._on_available()
 
@@ -193,7 +255,7 @@ class BatchConsumer(Consumer):
         """Returns how many of the last buffered jobs to release."""
         if self._receiver.is_topic_paused:
             return len(self._slots.buffer)
-        if self.prefetch is not None:
+        if self.prefetch is not None and not self._limits.by_key:
             return 0
         surplus = self._slots.count_surplus(now, may_prefetch=not self.is_limited)
         if surplus and self.is_limited:
@@ -217,6 +279,7 @@ class BatchConsumer(Consumer):
                     self.decide(Settlement(each, "release"))
                     each.interrupt()
                 batch.interrupt()
+                self._end_order(batch)
         super()._sweep()
         if self._slots.buffer:
             self._offer()
@@ -255,12 +318,19 @@ class BatchConsumer(Consumer):
                 # The handler has just ended.
                 return False
             delivery.is_decided = True
+            order = cast(Batch, delivery).order
+            payer = order.find_failing() if order else None
             for each in delivery.jobs:
-                if super()._note_late(each, None if each.is_decided else limit):
+                is_spared = each.is_decided or (order is not None and each is not payer)
+                if super()._note_late(each, None if is_spared else limit):
                     failed.append(each)
         if limit:
             for each in delivery.jobs:
                 each.interrupt()
+            with self._lock:
+                # Under the worker command, the key stays blocked until the handler has ended.
+                if delivery.kill_at is None:
+                    self._end_order(delivery)
             error = TimeoutError(limit.reason)
             report_batch_failure(failed, self.codec.name, error, is_final=limit.kind == "reject")
         return False

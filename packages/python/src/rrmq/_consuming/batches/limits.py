@@ -16,6 +16,7 @@ JOBS_MAX = 10_000
 class BatchLimits(NamedTuple):
     max_size: int
     max_wait: float
+    by_key: bool
 
     @property
     def concurrency_max(self) -> int:
@@ -38,10 +39,14 @@ def parse_limits(shape: BatchShape) -> BatchLimits:
     max_wait = to_ms(shape.get("max_wait", 0)) / 1000
     if max_wait > WAIT_SECONDS_MAX:
         raise ValueError(f"max_wait must be at most {WAIT_SECONDS_MAX} seconds, but it is {max_wait:g}.")
-    return BatchLimits(max_size, max_wait)
+    if not isinstance(by_key := shape.get("by_key", False), bool):
+        raise TypeError(f"by_key must be True or False, but it is {by_key!r}.")
+    return BatchLimits(max_size, max_wait, by_key)
 
 
 def split_batch_options(given: BatchOptions) -> tuple[BatchLimits, WorkerOptions]:
     check_options(given, BatchOptions.__annotations__)
+    if given.get("by_key") and given.get("prefetch") is not None:
+        raise ValueError("A worker with by_key does not prefetch. Remove the option prefetch.")
     options = {name: each for name, each in given.items() if name not in BatchShape.__annotations__}
     return parse_limits(given), cast(WorkerOptions, options)

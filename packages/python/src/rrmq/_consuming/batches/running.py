@@ -10,6 +10,8 @@ from ..._common.log import log_safely
 from ..._errors import Snooze
 from ..._handlers.failures import describe, is_rejection
 from ..._handlers.reports import observing_batch, report_batch_failure
+from ..._handlers.returned import UnfinishedWork
+from ..._handlers.settlements import Settlement
 from ..._messages.delivery import Delivery, current_delivery
 from ..._platform.loop import await_on, block_on
 from ..._steps.host import StepHost
@@ -19,7 +21,9 @@ from ..job import current_consumer
 from ..middleware import call_handler, call_handler_async
 from ..options import Middleware
 from .job import AsyncBatchJob, BaseBatchJob, BatchJob
+from .ordering import OrderedOutcomes
 from .results import check_returned, to_shared_failure
+from .slots import Batch
 
 Jobs = list[BaseBatchJob[Any]]
 
@@ -29,22 +33,31 @@ def _running(host: StepHost[Consumer], batch: Delivery, kind: type[BaseBatchJob[
     """Yields the jobs that may reach the handler."""
     consumer = host.consumer
     starting = [each for each in batch.jobs if not each.is_interrupted]
-    consumer.observer.note_batch(starting)
+    consumer.observer.note_batch(starting, is_ordered=_find_order(batch) is not None)
     for each in starting:
         consumer.observer.note_started(consumer, each, is_new=True)
     with isolate(), observing_batch(starting, consumer.codec.name):
         current_consumer.set(consumer)
         current_delivery.set(batch)
         jobs = [kind(host, each) for each in starting]
-        yield [job for job in jobs if _load(job)]
+        for job in jobs:
+            try:
+                job._load_body()
+            except Exception as error:
+                job._settle_error(error)
+        release_behind_break(consumer, batch)
+        yield [job for job in jobs if job._is_open]
 
 
-def _load(job: BaseBatchJob[Any]) -> bool:
-    try:
-        job._load_body()
-    except Exception as error:
-        job._settle_error(error)
-    return job._is_open
+def _find_order(batch: Delivery) -> OrderedOutcomes | None:
+    return batch.order if isinstance(batch, Batch) else None
+
+
+def release_behind_break(consumer: Consumer, batch: Delivery) -> None:
+    """Keeps the later jobs of a key from the handler if an earlier one has dropped out and runs again."""
+    if order := _find_order(batch):
+        for each in order.list_behind_break():
+            consumer.decide(Settlement(each, "release"))
 
 
 def _settle_rest(batch: Delivery, jobs: Jobs, error: BaseException | None) -> None:
@@ -56,12 +69,15 @@ def _settle_rest(batch: Delivery, jobs: Jobs, error: BaseException | None) -> No
         for job in jobs:
             job._settle(None, None)
     else:
-        _fail_rest(jobs, error if len(jobs) == 1 else to_shared_failure(error))
+        _fail_rest(batch, jobs, error if len(jobs) == 1 else to_shared_failure(error))
 
 
-def _fail_rest(jobs: Jobs, error: BaseException) -> None:
+def _fail_rest(batch: Delivery, jobs: Jobs, error: BaseException) -> None:
     first = jobs[0]
     unsettled = [job for job in jobs if job._is_open]
+    if (order := _find_order(batch)) and not isinstance(error, UnfinishedWork):
+        failing = order.find_failing()
+        unsettled = [job for job in unsettled if job._delivery is failing]
     is_failure = not isinstance(error, Snooze)
     if is_failure and len(unsettled) > 1:
         deliveries = [job._delivery for job in unsettled]
@@ -70,7 +86,7 @@ def _fail_rest(jobs: Jobs, error: BaseException) -> None:
         for job in unsettled:
             job._describe = lambda _: reason
     elif is_failure and not (unsettled or any(job._delivery.is_interrupted for job in jobs)):
-        text = f"The batch of job {first.id} in {first.topic!r} failed after all of its jobs were settled."
+        text = f"The batch of job {first.id} in {first.topic!r} failed after its outcome was decided."
         log_safely(text, error)
     for job in unsettled:
         job._settle_error(error)

@@ -3,16 +3,17 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import islice
+from itertools import islice, takewhile
 from time import monotonic
 from typing import Protocol
 
 from ..._common.contract import MESSAGES_PER_CALL_MAX
-from ..._common.durations import parse_timestamp
+from ..._common.durations import parse_timestamp, to_ms
 from ..._messages.delivery import Delivery
 from ..prefetch_size import WAITING_SECONDS_MAX
 from ..slots import Controls, Slots
 from .limits import BatchLimits
+from .ordering import OrderedOutcomes
 
 # A batch is full at this size, which bounds a worker's memory. It fits 1,000 bodies of 16 KiB.
 BATCH_BYTES_MAX = 16 * 2**20
@@ -32,6 +33,8 @@ class Batch(Delivery):
     members: Sequence[Delivery] = ()
     # When the first job of the batch arrived.
     since: float = 0
+    # Exists if the jobs share a key whose concurrency is 1.
+    order: OrderedOutcomes | None = None
 
     @property
     def jobs(self) -> Sequence[Delivery]:
@@ -170,10 +173,13 @@ class BatchSlots(Slots):
         self._bytes -= self._buffered.pop(delivery).size
         return delivery
 
-    def _remove_ended(self, now: float) -> None:
-        ended = {
+    def _list_ended(self, now: float) -> set[Delivery]:
+        return {
             each for each, state in self._buffered.items() if each.is_interrupted or state.expires_at <= now
         }
+
+    def _remove_ended(self, now: float) -> None:
+        ended = self._list_ended(now)
         for _ in range(len(self.buffer) if ended else 0):
             delivery = self.buffer.popleft()
             if delivery in ended:
@@ -217,7 +223,7 @@ class BatchSlots(Slots):
             startable = min(self.count_free() * self._limits.max_size, MESSAGES_PER_CALL_MAX)
             self._owner.confirm_soon(list(islice(self.buffer, startable)))
             return None
-        return self._start([self._forget(self.buffer.popleft()) for _ in range(count)], now)
+        return self._start(count, now)
 
     def _needs_confirmation(self, count: int, now: float) -> bool:
         # A job may have been canceled during the wait, however short that was.
@@ -226,7 +232,8 @@ class BatchSlots(Slots):
         checked_at = min(self._buffered[each].checked_at for each in islice(self.buffer, count))
         return now - checked_at > self._fresh_seconds and self._confirmations < CONFIRMATIONS_MAX
 
-    def _start(self, members: list[Delivery], now: float) -> Batch:
+    def _start(self, count: int, now: float) -> Batch:
+        members = [self._forget(self.buffer.popleft()) for _ in range(count)]
         first = members[0]
         batch = Batch(first.fields, first.position, None, False, None, now, now, members=members)
         batch.since = self._since
@@ -237,6 +244,63 @@ class BatchSlots(Slots):
         self.running.add(batch)
         self.prefetch_size.note_running(len(self.running), self._owner.concurrency, now)
         self.fill()
+        return batch
+
+
+class KeyedSlots(BatchSlots):
+    """With `by_key`, the leader forms the batches and waits for their jobs. Each response is one batch."""
+
+    def __init__(self, controls: BatchControls, limits: BatchLimits) -> None:
+        super().__init__(controls, limits)
+        self.receive_fields = {
+            "byKey": True,
+            **({"fillMs": to_ms(limits.max_wait)} if limits.max_wait else {}),
+        }
+        # The first job of the response that each buffered job came with.
+        self._responses: dict[Delivery, Delivery] = {}
+
+    def count_wanted(self, requested: int = 0, *, may_prefetch: bool) -> int:
+        size = self._limits.max_size
+        return size if self.count_free() > len(set(self._responses.values())) + requested // size else 0
+
+    def count_seconds_left(self) -> float:
+        return math.inf
+
+    def collect(self, deliveries: list[Delivery], size: int, lease: float) -> None:
+        self._responses |= dict.fromkeys(deliveries, deliveries[0])
+        super().collect(deliveries, size, lease)
+
+    def _count_useful_calls(self) -> int:
+        return self.count_free()
+
+    def _forget(self, delivery: Delivery) -> Delivery:
+        del self._responses[delivery]
+        return super()._forget(delivery)
+
+    def _list_ended(self, now: float) -> set[Delivery]:
+        """Includes the later jobs of a response, which must not overtake one that has ended."""
+        ended = super()._list_ended(now)
+        broken = set()
+        for delivery in self.buffer if ended else ():
+            if delivery in ended or self._responses[delivery] in broken:
+                ended.add(delivery)
+                broken.add(self._responses[delivery])
+        return ended
+
+    def _list_first_response(self) -> list[Delivery]:
+        first = self._responses[self.buffer[0]]
+        return list(takewhile(lambda each: self._responses[each] is first, self.buffer))
+
+    def _measure(self) -> tuple[int, float]:
+        jobs = self._list_first_response()
+        lone = (at for at, each in enumerate(jobs) if self._owner.runs_alone(each))
+        return max(next(lone, len(jobs)), 1), -math.inf
+
+    def _start(self, count: int, now: float) -> Batch:
+        rest_count = len(self._list_first_response()) - count
+        batch = super()._start(count, now)
+        for _ in range(rest_count):
+            self._owner.discard(self._forget(self.buffer.popleft()))
         return batch
 
 

@@ -1,0 +1,85 @@
+"""Sends the outcomes of one key's batch in order, so that no job completes before one that runs again."""
+
+from collections.abc import Callable, Sequence
+
+from ..._handlers.settlements import CANCELED_CODES, Settlement
+from ..._messages.delivery import Delivery
+
+# After these, a job never runs again, so the batch continues behind it.
+_FINAL = ("ack", "reject", *CANCELED_CODES)
+
+
+def _may_be_refused(settlement: Settlement) -> bool:
+    """Returns whether an outcome can be refused or delayed, so that later ones must await its result."""
+    delivery = settlement.delivery
+    has_extras = bool(settlement.targets) or settlement.has_large_result or delivery.has_emitted
+    return has_extras or delivery.is_interrupted
+
+
+class OrderedOutcomes:
+    """The first job that will run again breaks the batch. Every later job is released without a failure.
+
+    Callers must hold the consumer's lock.
+    """
+
+    def __init__(self, jobs: Sequence[Delivery], send: Callable[[Settlement], None]) -> None:
+        self.jobs = jobs
+        self._send = send
+        self._outcomes: dict[Delivery, Settlement] = {}
+        # The position of the first job whose outcome is unsent.
+        self._next = 0
+        # The job whose outcome must be confirmed before the next one is sent.
+        self._awaited: Delivery | None = None
+        self._is_broken = False
+        self._has_ended = False
+
+    @property
+    def is_done(self) -> bool:
+        return self._next == len(self.jobs)
+
+    def list_behind_break(self) -> Sequence[Delivery]:
+        for at, job in enumerate(self.jobs):
+            outcome = self._outcomes.get(job)
+            if job.ended_as not in _FINAL and (outcome.kind not in _FINAL if outcome else job.is_interrupted):
+                return self.jobs[at + 1 :]
+        return ()
+
+    def find_failing(self) -> Delivery | None:
+        """Returns the job that pays for a failure of the whole handler."""
+        spared = set(self.list_behind_break())
+        return next((each for each in self.jobs if not (each.is_decided or each in spared)), None)
+
+    def put(self, settlement: Settlement) -> None:
+        settlement.delivery.is_decided = True
+        self._outcomes[settlement.delivery] = settlement
+        self._advance()
+
+    def note_ended(self, job: Delivery) -> None:
+        """Learns that the worker no longer holds a job."""
+        if job is self._awaited:
+            self._awaited = None
+            self._is_broken = job.ended_as not in _FINAL
+        self._advance()
+
+    def end(self) -> None:
+        """Learns that the handler has ended. An earlier release would let the key's next batch start."""
+        self._has_ended = True
+        self._advance()
+
+    def _advance(self) -> None:
+        while self._awaited is None and not self.is_done:
+            job = self.jobs[self._next]
+            outcome = None if self._is_broken else self._outcomes.get(job)
+            if job.ended_as in CANCELED_CODES:
+                pass
+            elif outcome is not None:
+                self._is_broken = outcome.kind not in _FINAL
+                if not self._is_broken and _may_be_refused(outcome):
+                    self._awaited = job
+                self._send(outcome)
+            elif self._has_ended:
+                self._is_broken = True
+                self._send(Settlement(job, "release"))
+            else:
+                return
+            self._next += 1
