@@ -18,7 +18,10 @@ const WAVES = 40;
 const MAX_SIZE = 12;
 const WORKERS = 3;
 
-it.each(BATCH_ENGINES)(`%s loses no job, and acks none early (seed ${SEED})`, async (engine) => {
+const RUNS = BATCH_ENGINES.flatMap((engine) => [false, true].map((byKey) => ({ engine, byKey })));
+
+it.each(RUNS)(`batches lose, skip and reorder no job with %j (seed ${SEED})`, async (run) => {
+  const { engine, byKey } = run;
   const random = new Random('faults', SEED);
   await using cluster = await TestCluster.start(3);
   await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
@@ -34,10 +37,20 @@ it.each(BATCH_ENGINES)(`%s loses no job, and acks none early (seed ${SEED})`, as
   const [finished, blamed, canceled] = [new Set<string>(), new Set<string>(), new Set<string>()];
   const sizes: number[] = [];
   const endings = new Set<string>();
+  /** The jobs of each key, in the order in which they last reached a handler. */
+  const lastRuns = new Map<string, Map<string, number>>();
+  let mixedCount = 0;
 
   const plan = (jobs: readonly BatchedJob[]): Plan => {
     sizes.push(jobs.length);
     const [first] = jobs as [BatchedJob];
+    if (byKey && jobs.some(({ key }) => key !== first.key)) mixedCount++;
+    for (const { id, key, body } of jobs) {
+      if (typeof key !== 'string') continue;
+      const runs = lastRuns.get(key) ?? new Map<string, number>();
+      runs.delete(id);
+      lastRuns.set(key, runs.set(id, body));
+    }
     // A job may only use up its attempts in a batch of its own.
     if (jobs.length === 1) blamed.add(first.id);
     const choice = new Random(SEED, first.body, first.deliveries);
@@ -61,6 +74,7 @@ it.each(BATCH_ENGINES)(`%s loses no job, and acks none early (seed ${SEED})`, as
         maxWaitMs: random.pick([0, 20, 200]),
         concurrency: random.integer(1, 3),
         jobTimeoutMs: 250,
+        byKey,
       },
       plan,
     );
@@ -80,7 +94,7 @@ it.each(BATCH_ENGINES)(`%s loses no job, and acks none early (seed ${SEED})`, as
   for (let wave = 0; wave < WAVES; wave++) {
     const jobs = Array.from({ length: random.integer(1, 30) }, (_, index) => ({
       body: ids.length + index,
-      ...(random.chance(0.2) && { key: `key ${random.integer(1, 5)}` }),
+      ...(random.chance(byKey ? 0.8 : 0.2) && { key: `key ${random.integer(1, 5)}` }),
     }));
     const published = (await topic.publishMany(jobs)).map(({ id }) => id);
     ids.push(...published);
@@ -109,6 +123,11 @@ it.each(BATCH_ENGINES)(`%s loses no job, and acks none early (seed ${SEED})`, as
     ackedEarly: list('completed').filter((id) => !finished.has(id)),
     killedByOthers: list('dead').filter((id) => !blamed.has(id)),
   }).toEqual({ lost: [], ackedEarly: [], killedByOthers: [] });
+  for (const runs of lastRuns.values()) {
+    const bodies = [...runs].filter(([id]) => states.has(id)).map(([, body]) => body);
+    expect(bodies).toEqual(bodies.toSorted((a, b) => a - b));
+  }
+  expect(mixedCount).toBe(0);
   expect(Math.max(...sizes)).toBeLessThanOrEqual(MAX_SIZE);
   // The run must have met each situation.
   expect(Math.min(Math.max(...sizes) - 1, canceled.size, list('completed').length)).toBeGreaterThan(

@@ -231,7 +231,10 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       await createTopic(0);
       await publishKeys(...Array.from({ length: 2412 }, (_, at) => `tenant ${at % 3}`));
       const all = await Promise.all([1, 2, 3].map(() => start({ byKey: true, maxSize: 100 })));
-      await until('all jobs have run', () => all.flatMap(({ batches }) => batches.flat()).length >= 2412);
+      await until(
+        'all jobs have run',
+        () => all.flatMap(({ batches }) => batches.flat()).length >= 2412,
+      );
       const batches = all.flatMap((each) => each.batches);
       expect(batches.filter((bodies) => new Set(bodies.map((at) => at % 3)).size > 1)).toEqual([]);
       expect(batches).toHaveLength(27);

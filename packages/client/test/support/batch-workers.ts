@@ -56,7 +56,7 @@ export interface Plan {
 export type Planner = (jobs: readonly BatchedJob[]) => Plan | Promise<Plan>;
 export type SharedOptions = Pick<
   BatchOptions,
-  'maxSize' | 'maxWaitMs' | 'concurrency' | 'jobTimeoutMs'
+  'maxSize' | 'maxWaitMs' | 'byKey' | 'concurrency' | 'jobTimeoutMs'
 >;
 
 export interface BatchWorker {
