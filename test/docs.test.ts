@@ -104,6 +104,8 @@ describe('file names in backticks', () => {
 
   function looksLikeRepositoryPath(name: string): boolean {
     if (!/^\.?\w[\w./-]*$/.test(name) || createdAtRunTime.has(name)) return false;
+    // This media type starts with the name of a source folder.
+    if (name === 'text/event-stream') return false;
     const [first = '', ...rest] = name.split('/');
     return /\w\.(?:tsx?|mjs|json|yaml|md)$/.test(name) || (rest.length > 0 && folders.has(first));
   }
