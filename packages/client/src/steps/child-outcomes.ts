@@ -2,7 +2,6 @@
 import { Reject } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
 import type { FanOutOperation } from './operations.ts';
-import type { StepCall } from './step-call.ts';
 import { type StepError, recordChildError, restoreChildError } from './step-errors.ts';
 import type { RecordedStep } from './step-journal.ts';
 import { listChildren } from './step-requests.ts';
@@ -18,8 +17,8 @@ export interface ChildOutcomes {
 }
 
 /** Returns whether a finished call has yet to read its outcomes. Without `settle`, a failed step says all that is needed. */
-export const lacksOutcomes = ({ kind, outcomes }: StepCall, step: RecordedStep): boolean =>
-  kind === 'calls' &&
+export const lacksOutcomes = (step: RecordedStep, outcomes: ChildOutcomes | undefined): boolean =>
+  step.kind === 'calls' &&
   outcomes?.order !== step.order &&
   (step.phase === 'completed' || step.children?.settle === true);
 

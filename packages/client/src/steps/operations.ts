@@ -92,9 +92,14 @@ export function runOperation(
   };
 }
 
+/** The job that calls children. */
+interface Caller {
+  readonly parts: JobParts;
+  readonly parent: Parent;
+}
+
 export function callOperation(
-  { publishing }: JobParts,
-  parent: Parent,
+  { parts: { publishing }, parent }: Caller,
   target: TopicTarget,
   body: unknown,
   given: ChildOptions,
@@ -117,8 +122,7 @@ export function callOperation(
 }
 
 export function fanOutOperation(
-  { publishing }: JobParts,
-  parent: Parent,
+  { parts: { publishing }, parent }: Caller,
   target: TopicTarget,
   bodies: readonly unknown[],
   given: CallManyOptions,

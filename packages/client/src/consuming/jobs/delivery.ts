@@ -274,7 +274,7 @@ export class Delivery<Body = unknown, Result = unknown> {
         given,
         extra,
       ]);
-      return callOperation(parts, this, topic, body, options);
+      return callOperation({ parts, parent: this }, topic, body, options);
     });
   }
 
@@ -312,7 +312,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     if (this.#record.execution?.isInStepFunction === true) noteWait();
     return this.#addStep(name, 'calls', (parts) => {
       checkTarget('job.callMany', 'stepName, ', topic, bodies);
-      return fanOutOperation(parts, this, topic, bodies, options);
+      return fanOutOperation({ parts, parent: this }, topic, bodies, options);
     });
   }
 
