@@ -127,7 +127,9 @@ def test_a_call_that_waits_for_a_deploy_holds_back_its_key(jobs: rrmq.Topic) -> 
     assert seen == [1, 3]
 
 
-def test_a_failed_job_is_not_acked_after_an_outage(topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_job_is_not_acked_after_an_outage(
+    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
     is_down = threading.Event()
     request = Transport.request
 
