@@ -1,6 +1,8 @@
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
+import { BATCH_WAIT_MS_MAX } from '@rrmq/contract/internal';
 import { bindMethods } from '../common/bound-methods.ts';
 import { wrongCall } from '../common/call-shapes.ts';
+import { invalidCall } from '../common/error.ts';
 import { checkOptions, isObject } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { wholeNumber } from '../common/options.ts';
@@ -35,9 +37,6 @@ import {
 
 /** Default for `maxSize`. */
 const BATCH_SIZE = 100;
-
-/** Upper limit for `maxWaitMs`. A waiting job holds its lease and its key. */
-const BATCH_WAIT_MS_MAX = 3_600_000;
 
 /**
  * Everything that a `Topic` needs to receive and settle jobs. Only `connect` refers to this object, so that bundlers can
@@ -108,12 +107,20 @@ function consumeBatch<Body>(
     throw wrongCall('consumeBatch', 'a function', 'async (jobs) => {}, { maxSize: 100 }');
   checkOptions('consumeBatch()', options, OPTIONS.batch);
   checkParameters(handler);
-  const { maxSize = BATCH_SIZE, maxWaitMs = 0 } = options;
+  const { maxSize = BATCH_SIZE, maxWaitMs = 0, byKey = false } = options;
+  if (typeof byKey !== 'boolean')
+    throw invalidCall('invalid-parameter', 'byKey must be true or false.');
+  if (byKey && (options.prefetch ?? 0) !== 0)
+    throw invalidCall(
+      'invalid-parameter',
+      'Batches by key are not prefetched, because a waiting batch would keep its key from other workers. Remove the prefetch option.',
+    );
   const reportInvalid = invalidMessageReporter(topic, options);
   const work = {
     batch: {
       maxSize: wholeNumber('maxSize', maxSize, MESSAGES_PER_CALL_MAX),
       maxWaitMs: wholeNumber('maxWaitMs', maxWaitMs, BATCH_WAIT_MS_MAX, 0),
+      byKey,
     },
     handler: createBatchRunner<Body>(handler, { topic, server: api.server, schema, reportInvalid }),
   };

@@ -132,11 +132,17 @@ export interface BatchOptions<Body = unknown> extends Omit<
   /** Maximum number of jobs in a batch (1 to 1,000). A batch is also full at about 16 MiB. Default: 100. */
   readonly maxSize?: number | undefined;
   /**
-   * How long the first job of a batch may wait in this worker for more jobs, in milliseconds (at most
+   * How long the first job of a batch may wait for more jobs, in milliseconds (at most
    * one hour). The batch starts sooner if one of its jobs would expire. Default: 0, so a batch has the
    * jobs that have already arrived.
    */
   readonly maxWaitMs?: number | undefined;
+  /**
+   * Whether each batch has the jobs of one key, in their order. Jobs without a key form one group. At a key
+   * concurrency of 1, the first job that fails and all later ones run again, and only the first uses an
+   * attempt. Default: `false`.
+   */
+  readonly byKey?: boolean | undefined;
   /** Maximum number of batches handled concurrently. Together, they may have 10,000 jobs. Default: 1. */
   readonly concurrency?: number | undefined;
 }

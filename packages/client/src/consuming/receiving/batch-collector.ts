@@ -18,6 +18,8 @@ const EXPIRY_MARGIN_MS = 2000;
 export interface BatchLimits {
   readonly maxSize: number;
   readonly maxWaitMs: number;
+  /** Whether the leader forms the batches, each from the jobs of one key. See `KeyBatches`. */
+  readonly byKey: boolean;
 }
 
 export interface BatchRules extends BatchLimits {

@@ -107,6 +107,13 @@ export class PrefetchBuffer<Body> {
     return isBatch(batch) ? batch : undefined;
   }
 
+  /** Removes and returns the first `count` messages, which the caller must release. */
+  removeFirst(count: number): JobRecord<Body>[] {
+    const records = count === 0 ? [] : this.#listFirst(count);
+    for (const record of records) this.#shift(record);
+    return records;
+  }
+
   /** Returns the time until a message expires, or `Infinity` if it has no TTL. */
   countTtlMs({ expiresAt }: JobRecord, nowMs: number): number {
     if (expiresAt === undefined) return Infinity;

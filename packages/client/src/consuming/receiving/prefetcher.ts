@@ -15,6 +15,7 @@ import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-l
 import type { Lifecycle } from '../lifecycle.ts';
 import type { SettlerHooks } from '../settling/settler.ts';
 import { BatchCollector, type BatchRules, type Supply } from './batch-collector.ts';
+import { KeyBatches } from './key-batches.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
 import { PrefetchSize, WAITING_MS_MAX } from './prefetch-size.ts';
 import { ReceiveWindow, countSlotReceives } from './receive-window.ts';
@@ -61,7 +62,8 @@ export interface PrefetcherHooks
   readonly batch?: BatchRules | undefined;
 }
 
-export interface PrefetcherOptions extends PrefetcherHooks, ReceiverOptions, ConsumerLeasesOptions {
+export interface PrefetcherOptions
+  extends PrefetcherHooks, Omit<ReceiverOptions, 'batch'>, ConsumerLeasesOptions {
   /** Number of messages to buffer, or `undefined` to adapt the size automatically. */
   readonly prefetch: number | undefined;
   /** Called when the prefetcher has stopped and all settlements have completed. */
@@ -78,6 +80,7 @@ export class Prefetcher<Body> {
   readonly #receiver: Receiver;
   readonly #buffer: PrefetchBuffer<Body>;
   readonly #collector: BatchCollector<Body> | undefined;
+  readonly #keyBatches: KeyBatches<Body> | undefined;
   readonly #slotsPerCall: number;
   readonly #lifecycle: Lifecycle;
   /** Resolves when a stopping consumer has no receive request and no buffered message left. */
@@ -132,9 +135,11 @@ export class Prefetcher<Body> {
       releaseExpired: (record) => void this.leases.release(record),
       onConfirmed: options.onChange,
     });
-    this.#collector =
-      options.batch &&
-      new BatchCollector(options.batch, this.#buffer, options.clock, options.onChange);
+    const { batch } = options;
+    if (batch?.byKey === true)
+      this.#keyBatches = new KeyBatches(batch, this.#buffer, (each) => this.leases.release(each));
+    else if (batch !== undefined)
+      this.#collector = new BatchCollector(batch, this.#buffer, options.clock, options.onChange);
     this.#window = new ReceiveWindow(options.concurrency === 1 ? 1 : slots);
     this.#prefetch = new PrefetchSize(slots);
   }
@@ -180,13 +185,16 @@ export class Prefetcher<Body> {
     const running = Math.max(0, this.#prefetch.concurrency - free);
     this.#prefetch.noteRunning(running, this.nowMs);
     if (this.nowMs > untilMs || this.leases.isBacklogged) return undefined;
-    const records =
-      this.#collector === undefined
-        ? this.#buffer.takeOne(this.nowMs)
-        : this.#collector.take(this.nowMs, this.#supply);
+    const records = this.#takeBuffered();
     this.#scheduleRefill();
     if (records !== undefined) this.#prefetch.noteRunning(running + this.#slotsPerCall, this.nowMs);
     return records;
+  }
+
+  #takeBuffered(): Batch<Body> | undefined {
+    if (this.#collector !== undefined) return this.#collector.take(this.nowMs, this.#supply);
+    if (this.#keyBatches !== undefined) return this.#keyBatches.take(this.nowMs);
+    return this.#buffer.takeOne(this.nowMs);
   }
 
   get #supply(): Supply {
@@ -325,7 +333,8 @@ export class Prefetcher<Body> {
   #countSurplus(nowMs: number): number {
     const { size, oldestMs = Infinity } = this.#buffer;
     const free = Math.max(0, this.#options.freeSlots());
-    const useful = free + (this.#isLimited ? 0 : this.#prefetch.estimateWhileBuffered(nowMs));
+    const keepsNone = this.#isLimited || this.#keyBatches !== undefined;
+    const useful = free + (keepsNone ? 0 : this.#prefetch.estimateWhileBuffered(nowMs));
     const surplus = size - (this.#collector?.roundDown(useful) ?? useful);
     return this.#mayHaveSurplus && nowMs - oldestMs >= WAITING_MS_MAX ? surplus : 0;
   }
@@ -423,6 +432,11 @@ export class Prefetcher<Body> {
 
   /** Returns the size of the next request, or of the one that would follow `ending`. */
   #countWanted(ending?: Receive): Pick<Receive, 'max' | 'slots'> {
+    if (this.#keyBatches !== undefined) {
+      const requests = this.#receives.size - (ending === undefined ? 0 : 1);
+      const max = this.#keyBatches.countWanted(this.#options.freeSlots(), requests);
+      return { max, slots: max };
+    }
     let reserved = this.#buffer.size - (ending?.max ?? 0);
     for (const { max } of this.#receives.keys()) reserved += max;
     const loneCalls = this.#collector?.countLoneCalls(this.#options.freeSlots());
@@ -583,13 +597,14 @@ export class Prefetcher<Body> {
     const { extender } = this.leases;
     this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, respondedMs);
     const bytesEach = Math.ceil(countBytes(reply) / messages.length);
-    const { backoff } = received;
-    const origin = { settler: this.leases, maxFailures, maxCrashes, backoff, retains, bytesEach };
+    const { backoff, ordered } = received;
+    const settler = this.leases;
+    const origin = { settler, maxFailures, maxCrashes, backoff, retains, ordered, bytesEach };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();
     // The response may have gone unread while a batch blocked the process, and a pause may have followed it.
-    if (this.#collector !== undefined && nowMs - sentMs > WAITING_MS_MAX)
+    if (this.#options.batch !== undefined && nowMs - sentMs > WAITING_MS_MAX)
       lease.confirmedMs = sentMs;
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
     // bodies.

@@ -17,6 +17,7 @@ import type { ReplyBody } from '../../transport/reply.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { SettleBatch } from '../settling/settle-batch.ts';
 import { settleRequest } from '../settling/settler.ts';
+import type { BatchLimits } from './batch-collector.ts';
 
 /** How long requests must keep failing before the consumer reports an outage. A failover takes less time. */
 const OUTAGE_MS = 2000;
@@ -32,6 +33,7 @@ export interface ReceiverOptions {
   readonly api: ApiCaller;
   readonly lifecycle: Lifecycle;
   readonly jobTimeoutMs?: number | undefined;
+  readonly batch?: BatchLimits | undefined;
   /** Called once per outage. */
   readonly onReceiveError: (error: RrmqError) => void;
 }
@@ -163,7 +165,8 @@ export class Receiver {
 
   async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
     const { pollId, max, slots, waitMs, signal } = receive;
-    const { topic, api, lifecycle, jobTimeoutMs } = this.#options;
+    const { topic, api, lifecycle, jobTimeoutMs, batch } = this.#options;
+    const byKey = batch?.byKey === true ? { byKey: true, fillMs: batch.maxWaitMs } : undefined;
     const timeout = jobTimeoutMs ? `, job-timeout=${jobTimeoutMs}` : '';
     let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
     const onInterim = (scope: CallScope, fields: Readonly<Record<string, string>>): boolean => {
@@ -191,7 +194,8 @@ export class Receiver {
         const { settlements } = receive;
         sentMs = answeredMs = performance.now();
         carried = settlements?.size ?? 0;
-        return { text: encodeReceive({ max, waitMs, leaseMs }, settlements?.text), waitMs };
+        const text = encodeReceive({ max, waitMs, leaseMs, ...byKey }, settlements?.text);
+        return { text, waitMs };
       },
       onHeaders: () => {
         respondedMs = performance.now();

@@ -37,7 +37,7 @@ export function createBatchRunner<Body>(
     const validating = validateAll(run, parts);
     if (validating.length > 0) await Promise.all(validating);
     // An invalid job has lost its lease by now, as has one that was canceled or has timed out.
-    const held = records.filter(isLeased);
+    const held = run.order?.listStartable() ?? records.filter(isLeased);
     // The handler does not get the others, so they must not be acked late.
     for (const record of records) record.hasExpired = false;
     const [first] = held;
@@ -77,6 +77,10 @@ function validateAll<Body>(
     reportInvalid(validated.error, record.job);
     return run.fail(new Reject(validated.error.reason), record);
   };
+  const fail = (error: unknown, record: JobRecord<Body>): void => {
+    const send = (): void => run.fail(error, record);
+    return run.order === undefined ? send() : run.order.hold(record, { send });
+  };
   const pending: Promise<void>[] = [];
   for (const record of run.records) {
     try {
@@ -85,12 +89,12 @@ function validateAll<Body>(
         pending.push(
           validated.then(
             (awaited) => apply(awaited, record),
-            (error: unknown) => run.fail(error, record),
+            (error: unknown) => fail(error, record),
           ),
         );
       else apply(validated, record);
     } catch (error) {
-      run.fail(error, record);
+      fail(error, record);
     }
   }
   return pending;

@@ -14,6 +14,7 @@ import { type Batch, type JobRecord, awaitsOutcome, isBatch } from '../jobs/job-
 import type { ConsumerLeases } from '../leases/consumer-leases.ts';
 import type { BatchLimits } from '../receiving/batch-collector.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
+import { OrderedBatch } from '../settling/ordered-batch.ts';
 import type { ActiveRuns } from './active-runs.ts';
 import type { CompletionHooks } from './completion-hooks.ts';
 import type { Isolation, IsolationMember } from './isolation.ts';
@@ -55,7 +56,7 @@ type Outcome = Extract<Ending, { kind: 'returned' | 'threw' }>;
 export interface Work<Body> {
   /** Set if the handler takes batches. */
   readonly batch: BatchLimits | undefined;
-  handler(run: Pick<HandlerRun<Body>, 'records' | 'fail'>): unknown;
+  handler(run: Pick<HandlerRun<Body>, 'records' | 'fail' | 'order'>): unknown;
 }
 
 /** The parts of a consumer that all of its runs share. */
@@ -83,12 +84,16 @@ export class HandlerRun<Body = unknown> {
   /** Exists once the handler has started, if the consumer has a job timeout. */
   timeout: JobTimeout | undefined;
   listIndex = 0;
+  /** Set if the jobs must be settled in the order of their key. */
+  readonly order: OrderedBatch<Body> | undefined;
   readonly #parts: RunParts<Body>;
   #state: HandlerRunState = 'created';
 
   constructor(parts: RunParts<Body>, records: Batch<Body>) {
     this.#parts = parts;
     this.records = records;
+    if (records.length > 1 && records[0].isOrdered)
+      this.order = new OrderedBatch(records, parts.leases);
   }
 
   get state(): HandlerRunState {
@@ -133,6 +138,8 @@ export class HandlerRun<Body = unknown> {
   timeOut(error: DOMException): void {
     const failed = this.#listAffected('threw');
     for (const record of this.records) record.abort(error);
+    if (this.order !== undefined)
+      return this.#settleInOrder(this.order, { kind: 'threw', error }, true);
     for (const record of failed) this.fail(error, record);
     this.#end(error);
   }
@@ -140,6 +147,7 @@ export class HandlerRun<Body = unknown> {
   /** Aborts the handler and releases its jobs. A run that has not called it yet ends by itself. */
   interrupt(error: Error): void {
     if (!this.#mayGetOutcome) return;
+    this.order?.abandon();
     for (const record of this.records) {
       record.abort(error);
       this.#parts.leases.release(record);
@@ -248,8 +256,29 @@ export class HandlerRun<Body = unknown> {
 
   #settle(outcome: Outcome): void {
     if (!this.#mayGetOutcome) return;
+    if (this.order !== undefined) return this.#settleInOrder(this.order, outcome);
     for (const record of this.#listAffected(outcome.kind)) this.#settleJob(record, outcome);
     this.#end();
+  }
+
+  /** Keeps the slot until all outcomes are sent, because some must wait for the cluster to confirm earlier ones. */
+  #settleInOrder(order: OrderedBatch<Body>, outcome: Outcome, hasTimedOut = false): void {
+    if (order.hasEnded) return;
+    this.timeout?.stop();
+    let isReported = false;
+    order.end({
+      conclude: (record) => {
+        isReported = true;
+        if (outcome.kind === 'threw' && hasTimedOut) return this.fail(outcome.error, record);
+        if (outcome.kind === 'threw' || record.wasInterrupted)
+          return this.#settleJob(record, outcome);
+        return new Promise((resolve) => this.#parts.leases.complete(record, undefined, resolve));
+      },
+      onSent: () => {
+        if (outcome.kind === 'threw' && !isReported) this.fail(outcome.error, this.records[0]);
+        this.#end();
+      },
+    });
   }
 
   #settleJob(record: JobRecord<Body>, outcome: Outcome): void {

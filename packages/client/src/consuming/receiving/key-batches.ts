@@ -1,0 +1,67 @@
+/**
+ * Takes batches by key from the prefetch buffer. The leader forms these batches and lets them fill
+ * up, so each response is one batch, and a consumer requests one only for a free handler call.
+ */
+import { type Batch, type JobRecord, isLeased } from '../jobs/job-record.ts';
+import type { BatchRules } from './batch-collector.ts';
+import type { PrefetchBuffer } from './prefetch-buffer.ts';
+
+export class KeyBatches<Body> {
+  readonly #rules: BatchRules;
+  readonly #buffer: PrefetchBuffer<Body>;
+  readonly #release: (record: JobRecord) => void;
+
+  constructor(
+    rules: BatchRules,
+    buffer: PrefetchBuffer<Body>,
+    release: (record: JobRecord) => void,
+  ) {
+    this.#rules = rules;
+    this.#buffer = buffer;
+    this.#release = release;
+  }
+
+  /** Returns the next batch, and releases the jobs of its response that cannot be part of it. */
+  take(nowMs: number): Batch<Body> | undefined {
+    const buffer = this.#buffer;
+    while (buffer.size > 0 && !buffer.isConfirming) {
+      const response = this.#listFirstResponse();
+      const count = this.#countStartable(response, nowMs);
+      const batch = count === 0 ? undefined : buffer.takeMany(count, nowMs, false);
+      if (buffer.isConfirming) return undefined;
+      for (const record of buffer.removeFirst(response.length - count)) this.#release(record);
+      if (batch !== undefined) return batch;
+    }
+    return undefined;
+  }
+
+  /** Returns how many jobs to request: a whole batch if one of the free calls still needs one, or else none. */
+  countWanted(freeSlots: number, requests: number): number {
+    const { maxSize } = this.#rules;
+    let batches = requests;
+    let last: JobRecord | undefined;
+    for (const record of this.#buffer.records) {
+      if (last === undefined || !record.arrivedWith(last)) batches++;
+      last = record;
+    }
+    return freeSlots >= (batches + 1) * maxSize ? maxSize : 0;
+  }
+
+  #listFirstResponse(): JobRecord[] {
+    const response: JobRecord[] = [];
+    for (const record of this.#buffer.records) {
+      if (!record.arrivedWith(response[0] ?? record)) break;
+      response.push(record);
+    }
+    return response;
+  }
+
+  /** Counts the first jobs that can run together. A batch must not skip a job, because that job may run again. */
+  #countStartable(response: readonly JobRecord[], nowMs: number): number {
+    for (const [index, record] of response.entries()) {
+      if (!isLeased(record) || this.#buffer.countTtlMs(record, nowMs) <= 0) return index;
+      if (this.#rules.runsAlone(record)) return Math.max(index, 1);
+    }
+    return response.length;
+  }
+}
