@@ -99,7 +99,7 @@ export interface HttpServer {
   readonly external: HttpPort;
   /** The port for peers and supervisors. This port is unused if the node has only one port. */
   readonly internal: HttpPort;
-  /** Serves the batches that a jump of the clock has made due, and returns the log time of the next one. */
+  /** Serves the batches that a jump of the clock has made due. Returns when the first batch was or will be due. */
   serveDueBatches(): number;
   /** Number of receive requests waiting for messages. */
   readonly waitingReceives: number;

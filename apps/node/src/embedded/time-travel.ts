@@ -187,10 +187,8 @@ export class TimeTravel {
   /** Returns whether the node has applied every command and performed all work that is due. */
   #isCaughtUp(): boolean {
     const { node } = this.#running;
-    // This can propose a command, so it comes first.
-    const nextEventInMs = this.#nextEventInMs();
     const { applied, last, proposalsWaiting } = node.admin.gauges();
-    return applied === last && proposalsWaiting === 0 && nextEventInMs > 0;
+    return applied === last && proposalsWaiting === 0 && this.#nextEventInMs() > 0;
   }
 
   /** Returns the time until the node next has work to do. The result is 0 or less if work is due. */

@@ -35,11 +35,16 @@ export class FillingBatches {
     return undefined;
   }
 
-  /** Fires the timers that a jump of the clock has passed, and returns the log time of the next one. */
+  /** Fires the timers that a jump of the clock has passed, and returns the earliest log time of all timers, fired or not. */
   catchUp(): number {
     const now = this.#options.group.logTime() ?? 0;
-    for (const [topic, { at }] of [...this.#timers]) if (at <= now) this.#fire(topic);
-    return Math.min(...Array.from(this.#timers.values(), ({ at }) => at));
+    let firstAt = Infinity;
+    // Firing a timer can set another one.
+    for (const [topic, { at }] of Array.from(this.#timers)) {
+      firstAt = Math.min(firstAt, at);
+      if (at <= now) this.#fire(topic);
+    }
+    return firstAt;
   }
 
   stop(): void {
