@@ -26,6 +26,7 @@ class OrderedOutcomes:
         self.jobs = jobs
         self._send = send
         self._outcomes: dict[Delivery, Settlement] = {}
+        self._sent: set[Delivery] = set()
         # The position of the first job whose outcome is unsent.
         self._next = 0
         # The job whose outcome must be confirmed before the next one is sent.
@@ -58,7 +59,8 @@ class OrderedOutcomes:
         """Learns that the worker no longer holds a job."""
         if job is self._awaited:
             self._awaited = None
-            self._is_broken = job.ended_as not in _FINAL
+        if job in self._sent and job.ended_as not in _FINAL:
+            self._is_broken = True
         self._advance()
 
     def end(self) -> None:
@@ -76,6 +78,7 @@ class OrderedOutcomes:
                 self._is_broken = outcome.kind not in _FINAL
                 if not self._is_broken and _may_be_refused(outcome):
                     self._awaited = job
+                self._sent.add(job)
                 self._send(outcome)
             elif self._has_ended:
                 self._is_broken = True
