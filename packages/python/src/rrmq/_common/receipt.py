@@ -2,7 +2,9 @@
 
 import dataclasses
 from collections.abc import Coroutine, Generator
-from typing import Any, NoReturn
+from typing import Any, NoReturn, TypeVar
+
+T = TypeVar("T")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -15,17 +17,30 @@ class Receipt:
     """Whether the message has replaced a job that had not started. `duplicate` is then true as well."""
 
 
-class AwaitableReceipt(Receipt, Coroutine[Any, Any, Receipt]):
-    """The receipt of a finished publish, for a caller that may pass it to `asyncio.run` or await it."""
+class _Finished(Coroutine[Any, Any, T]):
+    """The result of a finished publish, for a caller that may pass it to `asyncio.run` or await it."""
 
-    def __await__(self) -> Generator[Any, None, Receipt]:
+    def _unwrap(self) -> T:
+        raise NotImplementedError
+
+    def __await__(self) -> Generator[Any, None, T]:
         yield from ()
-        return Receipt(**vars(self))
+        return self._unwrap()
 
     def send(self, value: object) -> NoReturn:
-        raise StopIteration(Receipt(**vars(self)))
+        raise StopIteration(self._unwrap())
 
     def throw(self, error: Any, value: Any = None, traceback: object = None) -> NoReturn:
         raise value or error
 
     def close(self) -> None: ...
+
+
+class AwaitableReceipt(Receipt, _Finished[Receipt]):
+    def _unwrap(self) -> Receipt:
+        return Receipt(**vars(self))
+
+
+class AwaitableReceipts(list[Receipt], _Finished[list[Receipt]]):
+    def _unwrap(self) -> list[Receipt]:
+        return list(self)

@@ -1,6 +1,8 @@
 """What schedules and child jobs need from a task."""
 
-from collections.abc import Callable, Mapping, Sequence
+import itertools
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from operator import length_hint
 from typing import Any, Generic, ParamSpec
 
 from typing_extensions import Self, Unpack
@@ -11,6 +13,10 @@ from .._transport.transport import Transport
 from .producer import BaseTopic
 
 P = ParamSpec("P")
+
+# These iterators may outlast the other arguments of many calls.
+_ENDLESS = (itertools.repeat, itertools.cycle, itertools.count)
+_END = object()
 
 
 class ChildTask:
@@ -54,6 +60,26 @@ def to_child_task(target: object) -> ChildTask | None:
     if isinstance(target, ChildTask):
         return target
     return next((task for adapt in task_adapters if (task := adapt(target))), None)
+
+
+def zip_arguments(columns: Sequence[Iterable[object]], method: str) -> Iterator[tuple[object, ...]]:
+    """Works like `zip`, but raises instead of leaving out the rest of a longer iterable."""
+    finite = [at for at, each in enumerate(columns) if not isinstance(each, _ENDLESS)]
+    for row in itertools.zip_longest(*columns, fillvalue=_END):
+        if not any(each is _END for each in row):
+            yield row
+        elif all(row[at] is _END for at in finite):
+            return
+        else:
+            raise ValueError(
+                f"The iterables of {method} must have the same length. "
+                "To pass one value to every call, use itertools.repeat(value)."
+            )
+
+
+def is_endless(column: Iterable[object]) -> bool:
+    # Only a `repeat` with a count has a length hint.
+    return isinstance(column, _ENDLESS) and length_hint(column, -1) < 0
 
 
 def merge_overrides(earlier: Json, options: Mapping[str, object]) -> Json:

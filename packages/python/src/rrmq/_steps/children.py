@@ -1,7 +1,6 @@
 """Turns the arguments of `job.call` and `job.call_many` into the messages of their children."""
 
-import itertools
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -13,14 +12,11 @@ from .._errors import Reject, RrmqError
 from .._messages.codec import CHILD_FIELDS, ChildOptions, Message, TopicCodec, check_many, to_request
 from .._messages.validation import check_message, check_size
 from .._publishing.producer import TopicRef, to_codec
-from .._publishing.task_ref import to_child_task
+from .._publishing.task_ref import to_child_task, zip_arguments
 from .journal import Step
 
 # A request must also have room for the lease token and the names of the step and the topic.
 MESSAGE_BYTES_MAX = BODY_BYTES_MAX - 2048
-# These iterators may outlast the other arguments of `call_many`.
-_ENDLESS = (itertools.repeat, itertools.cycle, itertools.count)
-_END = object()
 
 
 class Children(NamedTuple):
@@ -89,23 +85,8 @@ def describe_children(
     task = given.using(**options)
     for column in columns:
         check_many(column, task._overrides)
-    calls = (task._to_child(args, {}) for args in _zip_arguments(columns))
+    calls = (task._to_child(args, {}) for args in zip_arguments(columns, "job.call_many()"))
     return Children(name, task._topic_name, lambda: None, calls, {}, inherit, return_exceptions)
-
-
-def _zip_arguments(columns: tuple[Iterable[object], ...]) -> Iterator[tuple[object, ...]]:
-    """Works like `zip`, but raises instead of leaving out the rest of a longer iterable."""
-    finite = [at for at, each in enumerate(columns) if not isinstance(each, _ENDLESS)]
-    for row in itertools.zip_longest(*columns, fillvalue=_END):
-        if not any(each is _END for each in row):
-            yield row
-        elif all(row[at] is _END for at in finite):
-            return
-        else:
-            raise ValueError(
-                "The iterables of job.call_many() must have the same length. "
-                "To pass one value to every child, use itertools.repeat(value)."
-            )
 
 
 def select_inherited(parent: Json) -> Json:

@@ -1,5 +1,6 @@
 """The format of a task's job, and the checks that a call passes before it is published."""
 
+import inspect
 from collections.abc import Callable, Mapping, Sequence
 from datetime import timedelta
 from functools import lru_cache
@@ -41,6 +42,27 @@ def check_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str,
         signature.bind(*([None] if task.takes_context else []), *args, **kwargs)
     except TypeError as error:
         raise TypeError(f"The task {task.name} cannot take these arguments: {error}.") from None
+
+
+def name_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Json:
+    """Returns the arguments of a call by name, with the defaults. The call may not fit the task."""
+    signature = recall_signature(task.target)
+    if hasattr(task.target, "__wrapped__"):
+        try:
+            signature.bind(*args, **kwargs)
+        except TypeError:
+            # A decorator may supply arguments, so the positions do not tell the names.
+            return dict(kwargs)
+    named: Json = {}
+    for at, (name, parameter) in enumerate(signature.parameters.items()):
+        if parameter.kind is inspect.Parameter.VAR_POSITIONAL:
+            named[name] = tuple(args[at:])
+        elif parameter.kind < inspect.Parameter.VAR_POSITIONAL and at < len(args):
+            named[name] = args[at]
+        # A signature has only this placeholder for the `default_factory` of a class.
+        elif parameter.default is not parameter.empty and repr(parameter.default) != "<factory>":
+            named[name] = parameter.default
+    return {**named, **kwargs}
 
 
 def parse_body(body: object) -> Json:

@@ -1,7 +1,7 @@
 """The options of a task that its worker applies. The other options travel with each call."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._common.durations import to_ms
@@ -22,6 +22,11 @@ class DeadCall(DeadJob):
 
     args: tuple[Any, ...]
     kwargs: Json
+    arguments: Json = field(default_factory=dict)
+    """The arguments by name, whether they were passed by position, by keyword or left to their defaults.
+
+    An invalid call can lack some, so read them with `get` unless the hook may fail for such a call.
+    """
 
 
 class Rules(NamedTuple):

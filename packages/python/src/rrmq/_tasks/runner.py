@@ -22,7 +22,7 @@ from .._messages.delivery import Delivery, current_delivery
 from .arguments import load_arguments, parse_shape
 from .async_options import adapt_options, call_hook
 from .batches import Call
-from .calls import parse_body
+from .calls import name_arguments, parse_body
 from .loops import TaskLoop
 from .mismatches import ShapeMismatch
 from .rules import DeadCall
@@ -107,7 +107,8 @@ def _to_dead_call(task: AnyTask, job: DeadJob, seconds: float) -> DeadCall:
         if may_wait and (copy := current_delivery.get()):
             warning = f"The dead letter {job.id} waits for a worker that can restore its arguments."
             snooze_during_deploy(copy, seconds, warning)
-    return DeadCall(**vars(job), args=tuple(args), kwargs=kwargs)
+    arguments = name_arguments(task._declaration, args, kwargs)
+    return DeadCall(**vars(job), args=tuple(args), kwargs=kwargs, arguments=arguments)
 
 
 class Runner:

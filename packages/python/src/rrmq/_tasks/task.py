@@ -1,9 +1,10 @@
 """The tasks that `topic.task` declares."""
 
 import inspect
-from collections.abc import Callable, Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
 from contextvars import ContextVar
 from functools import partial, update_wrapper
+from itertools import groupby
 from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
 from weakref import WeakSet
 
@@ -13,7 +14,7 @@ from .._admin.topics import create_if_missing, encode_settings
 from .._common.call_shapes import check_options, check_takes_jobs, read_signature
 from .._common.durations import Duration
 from .._common.json import Json
-from .._common.receipt import AwaitableReceipt, Receipt
+from .._common.receipt import AwaitableReceipt, AwaitableReceipts, Receipt
 from .._consuming.batches.limits import parse_limits
 from .._consuming.options import BatchShape, WorkerOptions
 from .._consuming.sync_worker import Worker
@@ -24,7 +25,7 @@ from .._platform.loop import await_on
 from .._platform.network import run_blocking
 from .._platform.process import can_start_loop, has_green_sockets
 from .._publishing.producer import BaseTopic
-from .._publishing.task_ref import TaskRef, merge_overrides
+from .._publishing.task_ref import TaskRef, is_endless, merge_overrides, zip_arguments
 from .._transport.transport import Transport
 from .arguments import TYPES_ATTRIBUTE, dump_arguments
 from .async_marks import async_method, mark_async
@@ -199,15 +200,23 @@ class BaseTask(TaskRef[P], Generic[P, R]):
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
         """Works like `Task.enqueue`, without blocking the event loop unless gevent prevents that."""
-        message = self._encode(args, kwargs)
-        if interceptor := interceptors[-1]:
-            return await interceptor.aenqueue(self, message)
-        if not can_start_loop():
-            return self._publish_blocking(message)
-        return await await_on(self._publish(self._topic._transport, message))
+        return (await self._enqueue_async([self._encode(args, kwargs)]))[0]
 
-    def _publish_blocking(self, message: bytes) -> Receipt:
-        return run_blocking(self._publish(self._topic._transport.to_blocking(), message))
+    async def aenqueue_many(self, /, *args: Iterable[Any], **kwargs: Iterable[Any]) -> list[Receipt]:
+        """Works like `Task.enqueue_many`, and publishes like `aenqueue`."""
+        return await self._enqueue_async(self._encode_many(args, kwargs))
+
+    async def _enqueue_async(self, messages: list[bytes]) -> list[Receipt]:
+        if interceptor := interceptors[-1]:
+            return [await interceptor.aenqueue(self, each) for each in messages]
+        if not can_start_loop():
+            return self._enqueue(self._topic._transport.to_blocking(), messages)
+        return await await_on(self._publish(self._topic._transport, messages))
+
+    def _enqueue(self, sender: Transport, messages: list[bytes]) -> list[Receipt]:
+        if interceptor := interceptors[-1]:
+            return [interceptor.enqueue(self, each) for each in messages]
+        return run_blocking(self._publish(sender, messages))
 
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
         body, types = dump_arguments(self._declaration, args, kwargs)
@@ -227,6 +236,27 @@ class BaseTask(TaskRef[P], Generic[P, R]):
         check_arguments(self._declaration, args, kwargs)
         return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
 
+    def _encode_many(self, args: Sequence[Iterable[Any]], kwargs: Mapping[str, Iterable[Any]]) -> list[bytes]:
+        columns = [*args, *kwargs.values()]
+        for column in columns:
+            if isinstance(column, str | bytes | Mapping) or not isinstance(column, Iterable):
+                raise TypeError(
+                    "enqueue_many() takes one iterable for each parameter, but got one "
+                    f"{type(column).__name__}. To pass one value to every call, use itertools.repeat(value)."
+                )
+        if all(map(is_endless, columns)):
+            raise TypeError("enqueue_many() needs an iterable that ends, as in enqueue_many([41, 42]).")
+        if self._overrides.get("dedup_id") is not None:
+            raise TypeError('Calls cannot share a dedup_id. Declare one in the task, as in dedup_id="{id}".')
+        # All calls have the same parameters.
+        check_arguments(self._declaration, args, kwargs)
+        codec = TopicCodec(self._topic.name)
+        count = len(args)
+        return [
+            codec.encode(self._to_message(row[:count], dict(zip(kwargs, row[count:], strict=True))), {})
+            for row in zip_arguments(columns, "enqueue_many()")
+        ]
+
     def _has_parameter(self, name: str) -> bool:
         return name in read_signature(self._declaration.target).parameters
 
@@ -237,20 +267,33 @@ class BaseTask(TaskRef[P], Generic[P, R]):
     async def _create_topic(self, sender: Transport) -> None:
         await create_if_missing(sender, self._topic.name, encode_settings(TOPIC_DEFAULTS))
 
-    def _publish(self, sender: Transport, message: bytes) -> Coroutine[Any, Any, Receipt]:
+    def _publish(self, sender: Transport, messages: list[bytes]) -> Coroutine[Any, Any, list[Receipt]]:
         # Only the caller's context has the running job, and the coroutine may run on the background loop.
-        return self._send(sender, message, find_predecessor(message))
+        groups = [(list(group), predecessor) for predecessor, group in groupby(messages, find_predecessor)]
+        return self._send_all(sender, groups)
 
-    async def _send(self, sender: Transport, message: bytes, predecessor: str | None) -> Receipt:
+    async def _send_all(
+        self, sender: Transport, groups: list[tuple[list[bytes], str | None]]
+    ) -> list[Receipt]:
+        receipts: list[Receipt] = []
+        try:
+            for messages, predecessor in groups:
+                receipts += await self._send(sender, messages, predecessor)
+        except RrmqError as error:
+            error.published = [*receipts, *error.published]
+            raise
+        return receipts
+
+    async def _send(self, sender: Transport, messages: list[bytes], predecessor: str | None) -> list[Receipt]:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
         topic: BaseTopic = BaseTopic(sender, sender, self._topic._codec)
         try:
-            return (await topic._publish([message], predecessor=predecessor))[0]
+            return await topic._publish(messages, predecessor=predecessor)
         except RrmqError as error:
-            if error.code != "unknown-topic":
+            if error.code != "unknown-topic" or error.published:
                 raise
         await self._create_topic(sender)
-        return (await topic._publish([message]))[0]
+        return await topic._publish(messages)
 
 
 AnyTask: TypeAlias = BaseTask[..., Any]
@@ -277,10 +320,16 @@ class Task(BaseTask[P, R]):
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> Receipt:
         """Publishes a call. Raises `TypeError` if the arguments do not fit or cannot be sent."""
-        message = self._encode(args, kwargs)
-        if interceptor := interceptors[-1]:
-            return interceptor.enqueue(self, message)
-        return run_blocking(self._publish(self._topic._sender, message))
+        return self._enqueue(self._topic._sender, [self._encode(args, kwargs)])[0]
+
+    def enqueue_many(self, /, *args: Iterable[Any], **kwargs: Iterable[Any]) -> list[Receipt]:
+        """Publishes many calls in order. Like `map`, it takes one iterable for each parameter.
+
+        The iterables must have the same length, except for `itertools.repeat`, `cycle` and `count`. Nothing
+        is published if an argument cannot be sent. The calls travel in batches, as in `topic.publish_many`.
+        If one fails, the error's `published` attribute has the receipts of the earlier batches.
+        """
+        return self._enqueue(self._topic._sender, self._encode_many(args, kwargs))
 
 
 class AsyncTask(BaseTask[P, R]):
@@ -296,9 +345,15 @@ class AsyncTask(BaseTask[P, R]):
         # Greenlets share a thread, so the loop of any one of them appears to be running in all.
         if find_running_loop() and not has_green_sockets():
             return self.aenqueue(*args, **kwargs)
-        message = self._encode(args, kwargs)
-        if interceptor := interceptors[-1]:
-            receipt = interceptor.enqueue(self, message)
-        else:
-            receipt = self._publish_blocking(message)
+        [receipt] = self._enqueue(self._topic._transport.to_blocking(), [self._encode(args, kwargs)])
         return AwaitableReceipt(**vars(receipt))
+
+    @async_method
+    def enqueue_many(
+        self, /, *args: Iterable[Any], **kwargs: Iterable[Any]
+    ) -> Coroutine[Any, Any, list[Receipt]]:
+        """Works like `Task.enqueue_many`, and publishes like `enqueue`."""
+        if find_running_loop() and not has_green_sockets():
+            return self.aenqueue_many(*args, **kwargs)
+        messages = self._encode_many(args, kwargs)
+        return AwaitableReceipts(self._enqueue(self._topic._transport.to_blocking(), messages))

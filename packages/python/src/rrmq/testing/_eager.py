@@ -20,14 +20,14 @@ from .._consuming.context import copy_for_threads
 from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import JobFailed
-from .._messages.codec import TopicCodec
+from .._messages.codec import TopicCodec, encode
 from .._messages.delivery import current_delivery
 from .._platform.loop import has_loop
 from .._platform.process import can_start_loop
 from .._platform.threads import call_in_new_thread
 from .._publishing.producer import BaseTopic
 from .._tasks.loops import Loop, find_running_loop, get_shared_loop
-from .._tasks.runner import Runner, find_batch_limits
+from .._tasks.runner import Runner, find_batch_limits, find_task
 from .._tasks.task import AnyTask, declared
 from ._caller_thread import CallerLoop, find_calling_thread, find_executor, find_waiting_executor
 from ._calls import TaskCall
@@ -167,6 +167,14 @@ class _Eager(Recorder):
         call.outcome = outcome = run_cluster(cluster)
         if outcome.state == "dead" and self._propagates:
             chain.errors.append(outcome.error or JobFailed(call.topic, call.id, outcome.reason or ""))
+        for job in (each for each in cluster.jobs if each.state == "completed"):
+            for follow_up in job.ack.get("publish", ()):
+                if next_task := find_task(
+                    follow_up["topic"], follow_up.get("attributes", {}).get("name", "")
+                ):
+                    self.enqueue(
+                        next_task, encode({name: follow_up[name] for name in follow_up if name != "topic"})
+                    )
 
     def _create_topic(self, name: str, chain: _Chain) -> Topic:
         own, started, context = self._started.get(name, (None, {}, self._context))
@@ -195,6 +203,8 @@ class _Eager(Recorder):
 @contextmanager
 def eager(*, propagate: bool = True, **options: Unpack[EagerOptions]) -> Iterator[list[TaskCall]]:
     """Makes `enqueue` run its task to the end, as `run_handler` would. Yields a list of the calls.
+
+    A follow-up that is a call of a task runs too, after the job that has published it.
 
     It applies to all threads. If a call becomes a dead letter, the outermost `enqueue` raises the task's
     exception, unless `propagate` is false. A topic's `wait_for`, `message` and `cancel` work with the calls
