@@ -24,6 +24,7 @@ lock = threading.Lock()
 numbers = count(1)
 plans: dict[int, Future[Json]] = {}
 workers: dict[int, Any] = {}
+shared_slots: dict[int, rrmq.SharedSlots] = {}
 
 
 def report(**message: object) -> None:
@@ -97,11 +98,22 @@ def start(client: Any, request: Json) -> Any:
         return end(plan.get("ending", ""))
 
     given = request["options"]
+    slots = given.pop("slots", None)
+    is_single = given.pop("isSingle", False)
     names = {"maxSize": "max_size", "concurrency": "concurrency"}
     durations = {"maxWaitMs": "max_wait", "jobTimeoutMs": "job_timeout"}
     options = {names[name]: given[name] for name in given.keys() - durations.keys()}
     options |= {durations[name]: given[name] / 1000 for name in given.keys() & durations.keys()}
-    return client.topic(request["topic"]).start_batch(handle_async if IS_ASYNC else handle, **options)
+    if slots:
+        options["slots"] = shared_slots.setdefault(slots["name"], rrmq.SharedSlots(slots["limit"]))
+
+    async def handle_one_async(job: Any) -> object:
+        return await handle_async([job])
+
+    topic = client.topic(request["topic"])
+    if is_single:
+        return topic.start(handle_one_async if IS_ASYNC else lambda job: handle([job]), **options)
+    return topic.start_batch(handle_async if IS_ASYNC else handle, **options)
 
 
 async def perform(client: Any, request: Json) -> None:

@@ -768,6 +768,7 @@ def test_the_system_check_explains_a_wrong_setting(
         ("--queue mail", "'mail' is not in the QUEUES"),
         ("--backend other", "'other' in TASKS is not"),
         ("--concurrency 0", "positive integer"),
+        ("--concurrency default=0", "positive integer"),
         ("shop.jobs:start --queue default", "do not apply"),
     ],
 )
@@ -787,6 +788,8 @@ def test_thirty_tasks_in_four_processes_hold_four_connections(app: App, cluster:
             "PYTHONPATH": str(ROOT / "packages/python/src"),
         }
         command = [sys.executable, str(HOSTS / "manage.py"), "rrmq_worker", "--settings", "billing.settings"]
+        # The queue's own concurrency replaces the default that the shared limit implies.
+        limits = ["--max-concurrency", "8", "--concurrency", "default=1"]
         seen: set[tuple[int, ...]] = set()
 
         def has_used_all_processes() -> bool:
@@ -794,7 +797,7 @@ def test_thirty_tasks_in_four_processes_hold_four_connections(app: App, cluster:
             seen.update(tuple(reach(result).return_value) for result in [each.enqueue() for each in tasks])
             return len({process for process, _ in seen}) == 4
 
-        with subprocess.Popen([*command, "--processes", "4"], env=env) as worker:
+        with subprocess.Popen([*command, "--processes", "4", *limits], env=env) as worker:
             try:
                 until(has_used_all_processes)
                 others = "backend_type = 'client backend' AND pid <> pg_backend_pid()"

@@ -9,6 +9,7 @@ import pytest
 from rrmq._consuming import slots as slots_module
 from rrmq._consuming.consumer import TICK_SECONDS
 from rrmq._consuming.prefetch_size import PrefetchSize
+from rrmq._consuming.shared_slots import Share
 from rrmq._consuming.slots import Slots
 from rrmq._messages.delivery import Delivery
 
@@ -25,6 +26,7 @@ class Controls:
     waiting_max: int = 1000
     is_paused: bool = False
     is_stopping: bool = False
+    share: Share | None = None
 
 
 @dataclass(eq=False)

@@ -16,6 +16,7 @@ import { type Handler, HandlerConsumer, parseConcurrency } from './running/handl
 import type { Work } from './running/handler-run.ts';
 import type { Isolation } from './running/isolation.ts';
 import type { Middleware } from './running/middleware.ts';
+import { CONCURRENCY_MAX, type SharedSlots } from './running/shared-slots.ts';
 
 /** The key of the process's consumers by `id`. A hot reload creates a new copy of this module, but keeps the globals. */
 const CONSUMERS_BY_ID = Symbol.for('rrmq.consumers-by-id.v1');
@@ -93,6 +94,11 @@ export interface HandleOptions<Body = unknown> extends ConsumeOptions<Body> {
    * of order.
    */
   readonly concurrency?: number | undefined;
+  /**
+   * A limit that this consumer shares with others in the process. It is then also the default of `concurrency`. The
+   * consumer does not prefetch, and hooks occupy no slot.
+   */
+  readonly slots?: SharedSlots | undefined;
   /**
    * Time limit for one handler call, in milliseconds. When the limit is reached, the consumer aborts `delivery.signal`,
    * fails the attempt and frees the concurrency slot, even if the handler keeps running. If the process is blocked for
@@ -178,6 +184,7 @@ export function startHandlerConsumer<Body>(
   const { urls } = parts.thread;
   const {
     id,
+    slots,
     onCompleted,
     onFailed,
     onDead,
@@ -194,7 +201,9 @@ export function startHandlerConsumer<Body>(
   const isEmbedded = isEmbeddedQueue(urls);
   const { idleMs = isEmbedded ? IDLE_MS.embedded : IDLE_MS.cluster } = options;
   const maxSize = work.batch?.maxSize ?? 1;
-  const concurrency = parseConcurrency(options.concurrency ?? 1, maxSize);
+  if (slots !== undefined) checkSlots(slots, options.prefetch);
+  const concurrencyDefault = Math.min(slots?.limit ?? 1, Math.floor(CONCURRENCY_MAX / maxSize));
+  const concurrency = parseConcurrency(options.concurrency ?? concurrencyDefault, maxSize);
   if (jobTimeoutMs !== undefined) wholeNumber('jobTimeoutMs', jobTimeoutMs, TIMER_MS_MAX);
   const reporter = createReporter(parts.topic, options);
   const onError =
@@ -205,6 +214,7 @@ export function startHandlerConsumer<Body>(
   const handling = {
     work,
     concurrency,
+    slots,
     jobTimeoutMs,
     // The casts are safe because all of this consumer's deliveries have the type `Delivery<Body>`.
     onError: onError as (error: unknown, job: Delivery) => void,
@@ -232,12 +242,23 @@ export function startHandlerConsumer<Body>(
   };
   const consumer = startConsumer(
     parts,
-    { ...options, concurrency },
+    { ...options, concurrency, prefetch: slots === undefined ? options.prefetch : 0 },
     reporter,
     (makePrefetcher: MakePrefetcher<Body>) => new HandlerConsumer<Body>(makePrefetcher, handling),
   );
   if (id !== undefined) replaceConsumer(id, consumer);
   return consumer;
+}
+
+function checkSlots(slots: SharedSlots | null, prefetch = 0): void {
+  // The object may come from another copy of the SDK.
+  if (typeof slots?.join !== 'function' || typeof slots.limit !== 'number')
+    throw invalidCall('invalid-parameter', 'slots must be an object from new SharedSlots(limit).');
+  if (prefetch !== 0)
+    throw invalidCall(
+      'invalid-parameter',
+      'A consumer with shared slots does not prefetch. Remove the prefetch option.',
+    );
 }
 
 /** Starts the consumer for `onDead`, which shares the limits and the error callbacks of the main consumer. */

@@ -7,7 +7,15 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { type BatchOptions, Reject, RetryLater, type RrmqClient, Snooze } from '@rrmq/client';
+import {
+  type BatchOptions,
+  Reject,
+  RetryLater,
+  type Delivery,
+  type RrmqClient,
+  SharedSlots,
+  Snooze,
+} from '@rrmq/client';
 import { ENGINES, type Engine } from '@rrmq/test-support/handler-rules/scenario';
 import { until } from '@rrmq/test-support/until';
 
@@ -57,7 +65,12 @@ export type Planner = (jobs: readonly BatchedJob[]) => Plan | Promise<Plan>;
 export type SharedOptions = Pick<
   BatchOptions,
   'maxSize' | 'maxWaitMs' | 'concurrency' | 'jobTimeoutMs'
->;
+> & {
+  /** The workers of a host that have the same name here share their slots. */
+  readonly slots?: { readonly name: number; readonly limit: number };
+  /** Starts an ordinary handler, whose job the planner sees as a batch of one. */
+  readonly isSingle?: boolean;
+};
 
 export interface BatchWorker {
   stop(options?: { timeoutMs?: number }): Promise<void>;
@@ -79,27 +92,36 @@ export function createBatchHost(
 
 class LocalHost implements BatchHost {
   readonly #client: RrmqClient;
+  readonly #slots: SharedSlots[] = [];
 
   constructor(client: RrmqClient) {
     this.#client = client;
   }
 
   async start(topic: string, options: SharedOptions, planner: Planner): Promise<BatchWorker> {
-    return this.#client.topic<number>(topic).consumeBatch(
-      async (jobs) => {
-        const { settle = {}, workMs = 0, ending = 'returns' } = await planner(jobs);
-        for (const job of jobs) {
-          const method = settle[job.id];
-          if (method === 'ack') void job.ack({ result: 'result' });
-          else if (method !== undefined) void job[method]();
-        }
-        await sleep(workMs);
-        for (const { id, signal } of ending === 'hangs' ? jobs : [])
-          if (!(id in settle || signal.aborted)) await once(signal, 'abort');
-        return ENDINGS[ending]();
-      },
-      { ...options, onError: () => undefined, onReceiveError: () => undefined },
-    );
+    const handle = async (jobs: Delivery<number>[]): Promise<unknown> => {
+      const { settle = {}, workMs = 0, ending = 'returns' } = await planner(jobs);
+      for (const job of jobs) {
+        const method = settle[job.id];
+        if (method === 'ack') void job.ack({ result: 'result' });
+        else if (method !== undefined) void job[method]();
+      }
+      await sleep(workMs);
+      for (const { id, signal } of ending === 'hangs' ? jobs : [])
+        if (!(id in settle || signal.aborted)) await once(signal, 'abort');
+      return ENDINGS[ending]();
+    };
+    const { slots, isSingle = false, ...others } = options;
+    const all = {
+      ...others,
+      slots: slots && (this.#slots[slots.name] ??= new SharedSlots(slots.limit)),
+      onError: () => undefined,
+      onReceiveError: () => undefined,
+    };
+    const source = this.#client.topic<number>(topic);
+    return isSingle
+      ? source.consume((job) => handle([job]), all)
+      : source.consumeBatch(handle, all);
   }
 
   [Symbol.dispose](): void {

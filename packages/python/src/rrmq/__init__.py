@@ -11,6 +11,7 @@ from ._consuming.batches.job import AsyncBatchJob, BatchJob
 from ._consuming.dead_hook import DeadJob
 from ._consuming.job import StepContext
 from ._consuming.options import BatchOptions, WorkerOptions
+from ._consuming.shared_slots import SharedSlots
 from ._consuming.sync_worker import Job, PolicySteps, Worker, run
 from ._errors import JobFailed, Reject, RetryLater, RrmqError, SignalTimeout, Snooze, StepFailed
 from ._messages.codec import ChildOptions, Message, MessageOptions
@@ -68,6 +69,7 @@ __all__ = [
     "Schedule",
     "ScheduleOptions",
     "Schedules",
+    "SharedSlots",
     "SignalTimeout",
     "Snooze",
     "StepContext",

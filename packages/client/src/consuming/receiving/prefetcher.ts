@@ -6,13 +6,14 @@ import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { coalesce, delay } from '../../platform/delay.ts';
 import { randomUUID } from '../../platform/runtime.ts';
-import { type Timer, performance, setTimeout } from '../../platform/timers.ts';
+import { type Timer, clearTimeout, performance, setTimeout } from '../../platform/timers.ts';
 import { POLL_MS_MAX } from '../../transport/api-caller.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
 import type { Clock } from '../clock.ts';
 import { type Batch, JobRecord, type Lease, type Origin, isLeased } from '../jobs/job-record.ts';
 import { ConsumerLeases, type ConsumerLeasesOptions } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
+import type { Share } from '../running/shared-slots.ts';
 import type { SettlerHooks } from '../settling/settler.ts';
 import { BatchCollector, type BatchRules, type Supply } from './batch-collector.ts';
 import { PrefetchBuffer } from './prefetch-buffer.ts';
@@ -38,6 +39,9 @@ const CARRY_WAIT_MS_MAX = 250;
 /** The shortest time between two checks for messages that have been buffered too long. */
 const SURPLUS_CHECK_MS_MIN = 50;
 
+/** How long a message may wait for a shared slot that another consumer took while it was on its way. */
+const SHARED_WAITING_MS_MAX = 100;
+
 /**
  * A message redelivered this many times with no recorded failure may be crashing its consumers. A single redelivery is
  * normal after a consumer stops.
@@ -59,6 +63,8 @@ export interface PrefetcherHooks
   readonly prepare?: (() => Promise<void>) | undefined;
   /** Set for a batch handler. Each of its calls has `maxSize` slots. */
   readonly batch?: BatchRules | undefined;
+  /** Set if the consumer shares its slots, in which case `prefetch` is 0. */
+  readonly share?: Share | undefined;
 }
 
 export interface PrefetcherOptions extends PrefetcherHooks, ReceiverOptions, ConsumerLeasesOptions {
@@ -120,7 +126,10 @@ export class Prefetcher<Body> {
       },
     );
     this.#receiver = new Receiver(options, {
-      onPaused: () => this.#releaseWaitingBatch(),
+      onPaused: () => {
+        this.#releaseWaitingBatch();
+        options.share?.endTurn(true);
+      },
       onWaiting: () => this.#resumeSettling(),
       isWanted: (receive) => this.#isCurrent(receive),
     });
@@ -158,6 +167,18 @@ export class Prefetcher<Body> {
   /** Whether a partial batch waits for more jobs. */
   get isCollecting(): boolean {
     return this.#collector?.isWaiting === true;
+  }
+
+  /** Whether the next request could be sent now, and would be the only one. */
+  get canRequest(): boolean {
+    const isIdle = this.#receives.size === 0 && this.#releasing === 0;
+    return this.#lifecycle.state === 'running' && isIdle && !this.leases.isBacklogged;
+  }
+
+  /** Returns the number of handler calls whose jobs are buffered and need not wait for others. */
+  countReadyCalls(): number {
+    if (!this.isOpen || this.leases.isBacklogged || this.isCollecting) return 0;
+    return Math.ceil(this.#buffer.size / this.#slotsPerCall);
   }
 
   /** Whether a settlement is queued or in flight. */
@@ -339,7 +360,24 @@ export class Prefetcher<Body> {
     return [settings, keys, ...Object.values(keys?.exceptions ?? {})].some((each) => each?.rate);
   }
 
+  /** Releases the messages that have found no shared slot, so that another worker can run them. */
+  #releaseBlocked(): void {
+    this.#surplusTimer = undefined;
+    if (this.#options.freeSlots() <= 0 && !this.isCollecting)
+      this.#buffer.releaseLast(this.#buffer.size);
+    this.#scheduleSurplusCheck();
+  }
+
   #scheduleSurplusCheck(): void {
+    if (this.#options.share !== undefined) {
+      clearTimeout(this.#surplusTimer);
+      if (this.#buffer.size > 0)
+        this.#surplusTimer = setTimeout(
+          () => this.#releaseBlocked(),
+          SHARED_WAITING_MS_MAX,
+        ).unref();
+      return;
+    }
     if (!this.#mayHaveSurplus || this.#options.prefetch !== undefined) return;
     const { oldestMs } = this.#buffer;
     if (this.#surplusTimer !== undefined || oldestMs === undefined) return;
@@ -350,6 +388,9 @@ export class Prefetcher<Body> {
 
   /** Sends receive requests while the buffer has space, or a free slot has no request yet. */
   #refill(): void {
+    const { share } = this.#options;
+    share?.assign();
+    const mayWait = share?.hasTurn !== true;
     while (this.#lifecycle.state === 'running' && this.#releasing === 0) {
       const isExtra = this.#receives.size >= this.#window.receives;
       if (isExtra && !this.#mayOverlap()) return;
@@ -360,7 +401,7 @@ export class Prefetcher<Body> {
       if (pollMs <= 0) return;
       const settlements = this.leases.settler.take();
       // A long poll would delay the results of the settlements.
-      const isLongPoll = settlements === undefined && this.#wasEmpty;
+      const isLongPoll = mayWait && settlements === undefined && this.#wasEmpty;
       const receive = {
         pollId: randomUUID(),
         max,
@@ -371,7 +412,7 @@ export class Prefetcher<Body> {
         waitMs: isLongPoll ? pollMs : 0,
         isWaiting: isLongPoll,
         // On a busy topic, a held request would return the first job alone, and smaller batches cost more than a request.
-        mayHold: !this.#isLimited && !isExtra && (settlements?.size ?? 0) <= 1,
+        mayHold: mayWait && !this.#isLimited && !isExtra && (settlements?.size ?? 0) <= 1,
         signal: this.#isLimited ? this.#lifecycle.untilAborted : this.#lifecycle.whileRunning,
       };
       this.#receives.set(receive, this.#receive(receive));
@@ -484,11 +525,19 @@ export class Prefetcher<Body> {
   }
 
   async #receive(receive: Receive): Promise<void> {
+    const { isStarted } = this.leases;
     try {
       // The topic's settings can change the size of the first request, so the next refill sends that request.
-      await (this.leases.isStarted ? this.#fetch(receive) : this.#start());
+      await (isStarted ? this.#fetch(receive) : this.#start());
     } catch (error) {
+      this.#options.share?.endTurn(true);
       await this.#recover(receive, error);
+    }
+    const { share } = this.#options;
+    if (share !== undefined && isStarted) {
+      // The new jobs start first, so that the consumer keeps no slot for a batch that must still wait.
+      this.#options.onChange();
+      share.endTurn(!this.#window.wasFull);
     }
     this.#receives.delete(receive);
     if (this.#collector !== undefined) this.#requestAhead();

@@ -19,6 +19,7 @@ import { DurableRuns } from './durable-runs.ts';
 import { type Activity, isEmbeddedQueue, joinEmbeddedQueue } from './embedded-link.ts';
 import { HandlerRun, type RunParts, type Work } from './handler-run.ts';
 import type { Isolation, IsolationMember } from './isolation.ts';
+import type { SharedSlots } from './shared-slots.ts';
 import { Slots } from './slots.ts';
 
 /** How long synchronous handlers may run back to back before the event loop gets a turn. */
@@ -28,6 +29,7 @@ export interface DispatchOptions<Body> {
   readonly work: Work<Body>;
   /** Maximum number of concurrent handler calls. */
   readonly concurrency: number;
+  readonly slots: SharedSlots | undefined;
   readonly jobTimeoutMs: number | undefined;
   readonly durable: DurableOptions;
   readonly isolation: Isolation;
@@ -69,6 +71,12 @@ export class Dispatcher<Body> {
     const embeddedClock = isTimed && isEmbeddedQueue(urls) ? new EmbeddedClock() : undefined;
     const clock = embeddedClock ?? REAL_CLOCK;
     const slots = new Slots(options.concurrency, () => this.dispatch());
+    if (options.slots !== undefined)
+      slots.join(options.slots, {
+        countReady: () => this.#durable.queued + this.#prefetcher.countReadyCalls(),
+        canRequest: () => this.#prefetcher.canRequest,
+        wake: this.#dispatchSoon,
+      });
     const jobsPerSlot = batch?.maxSize ?? 1;
     const prefetcher = makePrefetcher({
       lifecycle,
@@ -76,6 +84,7 @@ export class Dispatcher<Body> {
       prepare,
       onChange: () => this.dispatch(),
       freeSlots: () => slots.free * jobsPerSlot,
+      share: slots.share,
       batch: batch && {
         ...batch,
         runsAlone: (record) => isLastRetry(record) || isolation.applies(record),
@@ -137,7 +146,9 @@ export class Dispatcher<Body> {
 
   /** Releases the prefetched jobs of a paused consumer. Resolves when its requests have ended. */
   flush(): Promise<void> {
-    return this.#prefetcher.flush();
+    const flushed = this.#prefetcher.flush();
+    this.#slots.share?.endTurn(false);
+    return flushed;
   }
 
   /** Resolves when the running handlers have finished. */
@@ -162,6 +173,7 @@ export class Dispatcher<Body> {
     for (const { records } of this.#active.all) records[0].execution?.wake();
     this.#durable.wakeAll();
     await this.#prefetcher.closed;
+    this.#slots.share?.endTurn(false);
     await this.#active.waitForAll();
     await this.#durable.suspended.close();
     // A suspended handler can react to the abort of its signal by taking its job back.
@@ -183,12 +195,14 @@ export class Dispatcher<Body> {
   close(): void {
     const { isolation, member } = this.#runParts;
     isolation.members.delete(member);
+    this.#slots.share?.leave();
     this.#leaveEmbeddedQueue?.();
   }
 
   #fillSlots(): void {
     const prefetcher = this.#prefetcher;
     let untilMs = Infinity;
+    this.#slots.share?.assign();
     for (;;) {
       this.#durable.assignSlots();
       const records = this.#slots.free > 0 ? prefetcher.take(untilMs) : undefined;

@@ -63,6 +63,11 @@ export class DurableRuns {
     this.suspended = new SuspendedRuns(consumer.prefetcher.leases);
   }
 
+  /** The number of runs that wait for a slot. */
+  get queued(): number {
+    return this.#queued.size;
+  }
+
   createExecution(record: JobRecord, control = DETACHED): Execution {
     return new RunHost(this, record, control).execution;
   }

@@ -11,6 +11,7 @@ import { Lifecycle } from '../lifecycle.ts';
 import type { MakePrefetcher } from '../receiving/consumer.ts';
 import { CompletionHooks, type HookOptions } from './completion-hooks.ts';
 import { type DispatchOptions, Dispatcher } from './dispatcher.ts';
+import { CONCURRENCY_MAX } from './shared-slots.ts';
 
 export { Reject, RetryLater, Snooze } from '../../handlers/handler-errors.ts';
 
@@ -24,9 +25,6 @@ export type Handler<Body, Result = unknown> = (
 ) => Returned<Result> | PromiseLike<Returned<Result>>;
 
 type Returned<Result> = Result | RawJson | Reject | RetryLater | Snooze;
-
-/** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
-const CONCURRENCY_MAX = 10_000;
 
 /** Work that starts, pauses and stops with a consumer. */
 export interface Companion {

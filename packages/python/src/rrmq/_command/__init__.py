@@ -38,6 +38,23 @@ def _parse_seconds(text: str) -> float:
     return float(text)
 
 
+class _SetConcurrency(argparse.Action):
+    """Stores the concurrency of all queues, or adds that of one queue."""
+
+    def __call__(
+        self, parser: object, namespace: argparse.Namespace, values: object, option_string: object = None
+    ) -> None:
+        queue, equals, count = str(values).rpartition("=")
+        if not count.isdecimal() or int(count) < 1 or (equals and not queue):
+            raise argparse.ArgumentError(
+                self, f"expected a positive integer N or QUEUE=N, but got {values!r}"
+            )
+        if queue:
+            namespace.queue_concurrency = {**namespace.queue_concurrency, queue: int(count)}
+        else:
+            namespace.concurrency = int(count)
+
+
 def add_arguments(parser: argparse.ArgumentParser, *, needs_target: bool = True) -> None:
     add = parser.add_argument
     text = (
@@ -53,8 +70,14 @@ def add_arguments(parser: argparse.ArgumentParser, *, needs_target: bool = True)
     add("arguments", nargs="*", metavar="ARGUMENT", help="Further modules, or strings for the function.")
     text = "Run only the tasks of this queue. Repeat the option for several queues (default: all queues)."
     add("--queue", action="append", metavar="NAME", help=text)
-    text = "Run up to N tasks of each queue at once in each process (default: 1)."
-    add("--concurrency", type=int, metavar="N", help=text)
+    text = (
+        "Run up to N tasks of each queue, or of QUEUE, at once in each process. Repeat the option for "
+        "several queues (default: --max-concurrency, or else 1)."
+    )
+    add("--concurrency", action=_SetConcurrency, metavar="[QUEUE=]N", help=text)
+    parser.set_defaults(queue_concurrency={})
+    text = "Run up to N jobs of all queues together at once in each process (default: no limit)."
+    add("--max-concurrency", type=_parse_count, metavar="N", help=text)
     add("--reload", action="store_true", help="Restart when a source file changes. Use it in development.")
     add("--processes", type=_parse_count, default=1, metavar="N", help="Run N processes (default: 1).")
     text = "Kill a process whose handler runs for this long, and fail the job (default: no limit)."
@@ -81,7 +104,7 @@ def find_conflict(options: argparse.Namespace) -> str | None:
     if options.concurrency is not None and options.concurrency < 1:
         return f"--concurrency must be a positive integer, but it is {options.concurrency}."
     if ":" in (options.target or ""):
-        if options.queue or options.concurrency:
+        if options.queue or options.concurrency or options.queue_concurrency:
             return "--queue and --concurrency do not apply to MODULE:FUNCTION."
     elif other := next((each for each in options.arguments if not _is_module(each)), None):
         return f"Expected the name of a module, such as myapp.tasks, but got {other!r}."
@@ -99,7 +122,7 @@ def supervise(options: argparse.Namespace, setup: str | None = None) -> int:
     target, arguments = options.target, options.arguments
     if ":" not in target:
         given = {"concurrency": options.concurrency} if options.concurrency else {}
-        selection = [[target, *arguments], options.queue or [], given]
+        selection = [[target, *arguments], options.queue or [], given, options.queue_concurrency]
         target, arguments = f"{__name__}.tasks:start", [json.dumps(selection)]
     settings = Settings(
         target=target,
@@ -110,6 +133,7 @@ def supervise(options: argparse.Namespace, setup: str | None = None) -> int:
         max_jobs=options.max_jobs,
         log_level=getattr(logging, options.log_level.upper()),
         reload=options.reload,
+        max_concurrency=options.max_concurrency,
     )
     if os.name != "posix":
         return run_single(settings)

@@ -20,6 +20,7 @@ from pkgutil import resolve_name
 from .._common.log import log
 from .._consuming.async_worker import AsyncWorker
 from .._consuming.consumer import Consumer, Observer
+from .._consuming.shared_slots import SharedSlots
 from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
 from .._consuming.timeouts import UNWIND_SECONDS, TimeLimit
@@ -75,6 +76,7 @@ class Child(Observer):
         self._consumers_with_companions: list[Consumer] = []
         # The slots in which earlier processes still run jobs, by topic.
         self._busy = busy or {}
+        self.slots = SharedSlots(settings.max_concurrency) if settings.max_concurrency else None
         # The timed-out handlers that have not ended. A job that started now would delay their kill.
         self._timed_out: set[Delivery] = set()
         self._sharing = threading.Lock()
@@ -85,6 +87,7 @@ class Child(Observer):
         self._is_replaced = False
         # These lines wait for the end of the setup, in which the application can configure logging.
         self._setup_lines: list[str] | None = []
+        self._reserve_slots()
 
     def log_setup(self, text: str) -> None:
         if self._setup_lines is None:
@@ -251,6 +254,8 @@ class Child(Observer):
 
     def _reserve_slots(self) -> None:
         with self._sharing:
+            if self.slots:
+                self.slots._lent = sum(self._busy.values())
             shares = share_slots(self._consumers, self._busy)
             for consumer, share in zip(self._consumers, shares, strict=True):
                 consumer.reserve_slots(consumer.concurrency if self._timed_out else share)
@@ -291,7 +296,8 @@ class Child(Observer):
             return SETUP_FAILED
         self._enable_logging()
         topics = (f"{each.codec.name!r} with concurrency {each.concurrency}" for each in self._consumers)
-        log.info("Consuming %s.", ", ".join(topics))
+        total = f", and at most {self.slots.limit} jobs at once" if self.slots else ""
+        log.info("Consuming %s%s.", ", ".join(topics), total)
         beating = asyncio.create_task(self._beat())
         await await_awake(wait_for_any(self._consumers))
         await await_awake(stop_all(self._consumers))

@@ -37,6 +37,7 @@ class Settings:
     log_level: int
     reload: bool
     kill_after: float | None = None
+    max_concurrency: int | None = None
 
 
 def to_line(*message: object) -> bytes:

@@ -5,6 +5,7 @@ from typing import Any, TypedDict
 
 from .._common.durations import Duration
 from .._steps.policy import StepPolicy
+from .shared_slots import SharedSlots
 
 # Takes the job and `call_next`. Their types depend on the kind of worker.
 Middleware = Callable[[Any, Callable[[], Any]], Any]
@@ -19,6 +20,11 @@ class _SharedOptions(TypedDict, total=False):
 
     concurrency: int
     """The number of handlers that run at once. The default is 1."""
+    slots: SharedSlots | None
+    """A limit that this worker shares with others in the process, and then the default of `concurrency`.
+
+    The worker does not prefetch, and hooks occupy no slot.
+    """
     prefetch: int | None
     """The number of jobs to buffer, from 0 to 1,000. Buffered jobs are unavailable to other workers.
 

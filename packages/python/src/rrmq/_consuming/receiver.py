@@ -105,8 +105,16 @@ class Receiver:
     def is_busy(self) -> bool:
         return bool(self._polls)
 
+    @property
+    def can_request(self) -> bool:
+        """Whether the next request could be sent now, and would be the only one."""
+        return not (self._polls or self.releasing) and self._accepts_jobs()
+
     def refill(self, wait: float) -> None:
         """Starts a request if the worker has room for jobs. A long poll takes `wait` seconds."""
+        if share := self._slots.share:
+            with share.lock:
+                share.assign()
         if self.releasing or not self._accepts_jobs() or (self._polls and not self._may_overlap()):
             return
         wanted, slots = self._count_wanted()
@@ -119,10 +127,11 @@ class Receiver:
                 longest = min(wait, self._slots.count_seconds_left())
             if longest <= 0:
                 return
-        may_wait = self._find_waiting() is None
+        has_turn = share is not None and share.has_turn
+        may_wait = not has_turn and self._find_waiting() is None
         may_hold = may_wait and wait >= HOLD_SECONDS and not self.is_limited
         may_overlap = self._count_polls_max() > 1
-        may_carry = self._gets_interims if may_hold else may_overlap
+        may_carry = self._gets_interims if may_hold else may_overlap or has_turn
         acks = self._settler.lend(may_overlap=may_overlap) if may_carry else []
         # A long poll would delay the results of the acks, but a held request reports them at once.
         poll = _Poll(wanted, slots, acks, longest if may_wait and not acks else 0, may_hold)
@@ -192,6 +201,7 @@ class Receiver:
             self._is_outage_logged = False
         except RrmqError as error:
             self._was_full = False
+            self._end_turn(is_topic_empty=True)
             self.is_topic_paused = error.code == "paused"
             # An ack may be the cause. If the request itself is at fault, the next one fails too.
             if self._return_acks(poll, None):
@@ -242,7 +252,8 @@ class Receiver:
         except _Unwanted:
             # The next request of the lane makes the node release any jobs that were on their way.
             deliveries, _ = await self._send(encode({"waitMs": 0}), "lease=none, fetch=ahead", wait, None)
-            return self._deliver(poll, deliveries)
+            self._deliver(poll, deliveries)
+            return self._end_turn(is_topic_empty=not deliveries)
         self._return_acks(poll, expand_results(reply))
         self._was_full = len(deliveries) >= wanted
         with self._slots.lock:
@@ -250,9 +261,15 @@ class Receiver:
         self.is_limited = reply.get("limited", False)
         self._is_quiet = len(deliveries) < min(poll.wanted, poll.slots + 1)
         self._deliver(poll, deliveries)
+        self._end_turn(is_topic_empty=not self._was_full)
         self._is_lease_reported = "leaseMs" in reply
         if self._is_lease_reported:
             self._leases.follow_topic(reply["leaseMs"])
+
+    def _end_turn(self, *, is_topic_empty: bool) -> None:
+        if share := self._slots.share:
+            with share.lock:
+                share.end_turn(is_topic_empty=is_topic_empty)
 
     def _deliver(self, poll: _Poll, deliveries: list[Delivery]) -> None:
         if not deliveries or poll.released_id in (None, deliveries[0].id):

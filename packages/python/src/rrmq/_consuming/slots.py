@@ -10,6 +10,7 @@ from typing import Protocol
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._messages.delivery import Delivery
 from .prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
+from .shared_slots import SHARED_WAITING_SECONDS_MAX, Share
 
 
 class Controls(Protocol):
@@ -21,6 +22,7 @@ class Controls(Protocol):
     waiting_max: int
     is_paused: bool
     is_stopping: bool
+    share: Share | None
 
 
 class Slots:
@@ -28,7 +30,9 @@ class Slots:
 
     def __init__(self, controls: Controls, on_return: Callable[[Delivery], None]) -> None:
         """`on_return` is called when a waiting job has a slot again."""
-        self.lock = threading.RLock()
+        # Exists if each job also needs one of the shared slots.
+        self.share = controls.share
+        self.lock = self.share.lock if self.share else threading.RLock()
         self.buffer: deque[Delivery] = deque()
         self.running: set[Delivery] = set()
         # The jobs whose handlers wait for a durable call without a slot, and those that need a slot again.
@@ -53,7 +57,18 @@ class Slots:
         """Returns how many new jobs may start."""
         if self.is_closed:
             return 0
-        return max(self._controls.concurrency - self._controls.reserved_slots - len(self.running), 0)
+        free = self._controls.concurrency - self._controls.reserved_slots - len(self.running)
+        return max(min(free, self.share.count_available()) if self.share else free, 0)
+
+    def count_allowed(self) -> int:
+        """Returns how many jobs could start or continue if there were enough shared slots."""
+        unused = self._controls.concurrency - len(self.running)
+        return max(unused - self._controls.reserved_slots, min(unused, len(self._returning)))
+
+    def count_ready(self) -> int:
+        """Returns how many jobs only lack a slot."""
+        is_open = not (self.is_closed or self._controls.is_stopping)
+        return len(self._returning) + (len(self.buffer) if is_open else 0)
 
     def count_wanted(self, requested: int = 0, *, may_prefetch: bool) -> int:
         """Returns how many jobs the worker should receive now, besides those that it has `requested`."""
@@ -87,7 +102,7 @@ class Slots:
             return None
         delivery = self.buffer.popleft()
         delivery.started_at = monotonic()
-        self.running.add(delivery)
+        self._occupy(delivery)
         self.prefetch_size.note_running(len(self.running), controls.concurrency, delivery.started_at)
         return delivery
 
@@ -103,15 +118,19 @@ class Slots:
             self.running.remove(delivery)
             self.left_at = monotonic()
             self.prefetch_size.note_running(len(self.running), self._controls.concurrency, self.left_at)
+            if self.share:
+                self.share.note_freed()
         self.fill()
 
     def fill(self) -> None:
         """Gives the free slots to returning jobs first, and then to new ones."""
         while self._returning and len(self.running) < self._controls.concurrency:
+            if self.share and self.share.count_available() <= 0:
+                break
             delivery = next(iter(self._returning))
             del self._returning[delivery]
             self.waiting.remove(delivery)
-            self.running.add(delivery)
+            self._occupy(delivery)
             # The job timeout starts again.
             delivery.started_at = monotonic()
             self.prefetch_size.note_running(len(self.running), self._controls.concurrency, monotonic())
@@ -126,6 +145,8 @@ class Slots:
         idle = 0 if controls.is_stopping else self.count_free()
         # A fixed buffer stays as long as its leases are safe, because the worker does not extend them.
         limit = lease / 2 if controls.prefetch else WAITING_SECONDS_MAX
+        if self.share:
+            limit = SHARED_WAITING_SECONDS_MAX
         is_stale = self.buffer and now - self.buffer[0].confirmed_at > limit
         while len(self.buffer) > idle and (is_stale or controls.is_stopping or controls.is_paused):
             shed.append(self.buffer.pop())
@@ -134,3 +155,8 @@ class Slots:
         if controls.is_stopping:
             self._available.notify_all()
         return shed
+
+    def _occupy(self, delivery: Delivery) -> None:
+        self.running.add(delivery)
+        if self.share:
+            self.share.note_taken()

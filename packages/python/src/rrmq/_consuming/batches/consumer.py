@@ -136,6 +136,9 @@ class BatchConsumer(Consumer):
                 self._release([*later, *reversed(refused)])
         self._notify()
 
+    def _limit_concurrency(self, concurrency: int) -> int:
+        return min(concurrency, self._limits.concurrency_max)
+
     def _create_slots(self) -> BatchSlots:
         return BatchSlots(self, self._limits)
 

@@ -11,6 +11,7 @@ from ..._common.contract import MESSAGES_PER_CALL_MAX
 from ..._common.durations import parse_timestamp
 from ..._messages.delivery import Delivery
 from ..prefetch_size import WAITING_SECONDS_MAX
+from ..shared_slots import SHARED_WAITING_SECONDS_MAX
 from ..slots import Controls, Slots
 from .limits import BatchLimits
 
@@ -99,6 +100,12 @@ class BatchSlots(Slots):
             return 0
         return max(min(useful, (reserved + MESSAGES_PER_CALL_MAX) // size * size) - reserved, 0)
 
+    def count_ready(self) -> int:
+        is_open = not self.is_closed and (not self._owner.is_stopping or self._owner.is_draining)
+        if not (is_open and self.buffer and self._measure()[1] <= monotonic()):
+            return 0
+        return max(len(self.buffer) // self._limits.max_size, 1)
+
     def count_seconds_left(self) -> float:
         if not self.buffer or not self.count_free():
             return math.inf
@@ -157,7 +164,18 @@ class BatchSlots(Slots):
         is_over = self._owner.is_stopping and not self._owner.is_draining
         if is_over:
             self._available.notify_all()
-        return self.remove_last(len(self.buffer)) if is_over or self._owner.is_paused else []
+        if self._is_blocked(now):
+            # The batch must not wait all over again at this worker's next turn.
+            self._since = min(self._since, self._buffered[self.buffer[0]].arrived_at)
+        elif not (is_over or self._owner.is_paused):
+            return []
+        return self.remove_last(len(self.buffer))
+
+    def _is_blocked(self, now: float) -> bool:
+        """Returns whether a batch is due and has found no shared slot."""
+        if not (self.share and self.count_ready()) or self.count_free():
+            return False
+        return now - self._buffered[self.buffer[0]].arrived_at > SHARED_WAITING_SECONDS_MAX
 
     def _count_useful_calls(self) -> int:
         free = self.count_free()
@@ -234,7 +252,7 @@ class BatchSlots(Slots):
             each.started_at = now
         self._since = math.inf
         self._confirmations = 0
-        self.running.add(batch)
+        self._occupy(batch)
         self.prefetch_size.note_running(len(self.running), self._owner.concurrency, now)
         self.fill()
         return batch

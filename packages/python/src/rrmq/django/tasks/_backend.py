@@ -192,13 +192,8 @@ class Backend(BaseTaskBackend):
 
         It first creates the missing topics, and stores the schedules of the periodic tasks.
         """
-        self._check_options()
-        import_tasks()
+        names = self._list_queues(queues)
         tasks = list_tasks(self.alias)
-        declared = {DEFAULT_TASK_QUEUE_NAME, *(each.queue_name for each in tasks)}
-        names = sorted(set(queues) or self.queues or declared)
-        if self.queues and (unknown := set(names) - self.queues):
-            raise ValueError(f"The backend {self.alias!r} has no queue {min(unknown)!r}. Add it to QUEUES.")
         topics = {name: self.get_topic(name) for name in names}
         get_client().topics.ensure(list(topics.values()), **self._topic_settings)
         for name, topic in topics.items():
@@ -209,6 +204,16 @@ class Backend(BaseTaskBackend):
             topic.start(Runner(type(self), self.alias, name, topic, self._unknown_seconds), **options)
             for name, topic in topics.items()
         ]
+
+    def _list_queues(self, queues: Iterable[str]) -> list[str]:
+        """Imports the tasks, and returns the given queues or else all of them."""
+        self._check_options()
+        import_tasks()
+        declared = {DEFAULT_TASK_QUEUE_NAME, *(each.queue_name for each in list_tasks(self.alias))}
+        names = sorted(set(queues) or self.queues or declared)
+        if self.queues and (unknown := set(names) - self.queues):
+            raise ValueError(f"The backend {self.alias!r} has no queue {min(unknown)!r}. Add it to QUEUES.")
+        return names
 
     @property
     def _prefix(self) -> str:

@@ -11,6 +11,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 from django.db import connections
 
 from ...._command import add_arguments, find_conflict, supervise
+from ...._command.tasks import check_queues, group_queues
 from ...._common.log import log
 from ...._consuming.sync_worker import Worker
 from ...._tasks.running import outlast_outage
@@ -54,10 +55,13 @@ def _select_queues(alias: str | None, queues: list[str]) -> dict[str, list[str]]
 
 
 def start_task_workers(selection: str) -> list[Worker]:
-    queues, options = json.loads(selection)
+    selected, options, concurrency = json.loads(selection)
     backends, workers = _list_backends(), []
+    queues = {alias: backends[alias]._list_queues(names) for alias, names in selected.items()}
+    check_queues(concurrency, [name for names in queues.values() for name in names])
     for alias in queues:
-        workers += outlast_outage(partial(backends[alias].start_workers, queues[alias], **options))
+        for names, own in group_queues(queues[alias], options, concurrency):
+            workers += outlast_outage(partial(backends[alias].start_workers, names, **own))
     # Importing the tasks may have connected this thread, which runs none of them.
     connections.close_all()
     return workers
@@ -78,11 +82,9 @@ class Command(BaseCommand):
         if problem := find_conflict(Namespace(**options)):
             raise CommandError(problem)
         if options["target"] is None:
-            queues, concurrency = (
-                _select_queues(options["backend"], options["queue"] or []),
-                options["concurrency"],
-            )
-            selection = json.dumps([queues, {"concurrency": concurrency} if concurrency else {}])
+            queues = _select_queues(options["backend"], options["queue"] or [])
+            given = {"concurrency": options["concurrency"]} if options["concurrency"] else {}
+            selection = json.dumps([queues, given, options["queue_concurrency"]])
             options |= {"target": f"{__name__}:start_task_workers", "arguments": [selection]}
         # The system checks may have connected, but the supervisor itself never runs a query.
         connections.close_all()
