@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { BACKUP_FLAGS, runBackup } from './backup.ts';
 import { BATCHES_FLAGS, runBatches } from './compare/batches.ts';
 import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
+import { PYTHON_ROWS_FLAGS, runPythonRows } from './compare/python-rows.ts';
 import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
@@ -43,6 +44,7 @@ export function createProgram(): Command {
   add('fan-out', 'Compare a wide fan-out with BullMQ and Celery', FAN_OUT_FLAGS, runFanOut);
   add('batches', 'Compare batch handlers with single jobs and BullMQ', BATCHES_FLAGS, runBatches);
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
+  add('python-rows', 'Compare batches in Python with Celery', PYTHON_ROWS_FLAGS, runPythonRows);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);
   add('keys', 'Measure the CPU cost of keys in a backlog', KEYS_FLAGS, runKeys);
   add('heap', 'Look for leaks while keys, topics and connections change', HEAP_FLAGS, runHeap);

@@ -12,13 +12,27 @@ interface Program {
   readonly output: Promise<string>;
 }
 
-/** Starts a worker or a caller, which is killed with its child processes when the run ends. */
+/** Starts a worker or a caller. */
 export function startProgram(run: Run, settings: ProgramSettings, python: string): Program {
   const isPython = settings.library === 'python' || settings.library === 'celery';
   const args = isPython
     ? [join(PACKAGE_DIRECTORY, 'python/fan_out.py')]
     : [process.argv[1] ?? '', 'fan-out-program'];
-  const child = spawn(isPython ? python : process.execPath, [...args, JSON.stringify(settings)], {
+  const advice = isPython ? ' Set --python to an interpreter with Celery and the SDK.' : '';
+  return startProcessGroup(
+    run,
+    [isPython ? python : process.execPath, ...args, JSON.stringify(settings)],
+    `The ${settings.library} ${settings.role} failed.${advice}`,
+  );
+}
+
+/** Starts a program, which is killed with its child processes when the run ends. */
+export function startProcessGroup(
+  run: Run,
+  [command, ...args]: readonly [string, ...string[]],
+  failure: string,
+): Program {
+  const child = spawn(command, args, {
     env: { ...NODE_ENV, PYTHONPATH: join(PACKAGE_DIRECTORY, '../../packages/python/src') },
     stdio: ['ignore', 'pipe', 'inherit'],
     // The program gets a process group, because Celery's pool would outlive its killed parent.
@@ -26,8 +40,7 @@ export function startProgram(run: Run, settings: ProgramSettings, python: string
   });
   const output = Promise.all([text(child.stdout), once(child, 'close')]).then(([printed]) => {
     if (child.exitCode === 0) return printed;
-    const advice = isPython ? ' Set --python to an interpreter with Celery and the SDK.' : '';
-    throw new Error(`The ${settings.library} ${settings.role} failed.${advice}`);
+    throw new Error(failure);
   });
   const ended = output.catch(() => undefined);
   run.defer(() => {
