@@ -197,7 +197,8 @@ export class TimeTravel {
     const now = node.logTime();
     if (now === undefined || queue.restoring() !== undefined) return 0;
     const scheduledAt = (queue.schedules.nextAt ?? Infinity) + queue.aheadMs;
-    return Math.min(queue.nextDue(false, CLEANUP_SLACK_MS) ?? Infinity, scheduledAt) - now;
+    const batchAt = this.#running.serveDueBatches();
+    return Math.min(queue.nextDue(false, CLEANUP_SLACK_MS) ?? Infinity, scheduledAt, batchAt) - now;
   }
 
   /** Starts any work that is due, and resolves when the queue may have changed. */
