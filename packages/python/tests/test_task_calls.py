@@ -126,7 +126,7 @@ def test_on_dead_reads_the_arguments_by_name(jobs: rrmq.Topic) -> None:
 
     parse.enqueue(ID)
     parse.enqueue(pages=2, document=ID, language="de")
-    jobs.publish({"args": ["a", 2, "surplus"]}, name="parse")
+    jobs.publish({"args": ["a", 2]}, name="parse")
     jobs.publish("not a call", name="parse")
     rrmq.start_tasks()
     until(lambda: len(dead) == 4)

@@ -193,11 +193,12 @@ describe('shared slots', () => {
   it('let a child run in the slot of its waiting parent', async () => {
     const [parents, children] = [await createTopic(3), await createTopic(0)];
     const slots = new SharedSlots(1);
-    await using _children = client.topic(children).consume(() => sleep(5), { slots });
-    await using _parents = client
+    const child = client.topic(children).consume(() => sleep(5), { slots });
+    const parent = client
       .topic(parents)
       .consume((job) => job.call('child', children, 1), { slots });
     await waitFor(parents, 'completed', 3);
+    await Promise.all([parent.stop(), child.stop()]);
     expect((await client.topics.get(children)).stats.completed).toBe(3);
   });
 
