@@ -11,7 +11,7 @@ import {
   connect,
 } from '@rrmq/client';
 import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
-import { until } from '@rrmq/test-support/until';
+import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 
 const HOUR_MS = 3_600_000;
 const QUICK_RETRIES = { backoff: { initialMs: 0, maxMs: 0 } };
@@ -32,6 +32,7 @@ afterEach(async () => {
   await queue.close();
 });
 
+const idle = () => queue.idle({ timeoutMs: PATIENCE_MS });
 const readStats = async () => (await client.topics.get('jobs')).stats;
 
 /** Publishes a job for each word. Its first letter is the key, and a hyphen stands for none. */
@@ -86,7 +87,7 @@ describe('a batch by key', () => {
         worker
           .topic<number>('texts')
           .consumeBatch((jobs) => void calls.push(jobs), { byKey: true, maxSize: 100, maxWaitMs });
-      await queue.idle();
+      await idle();
       await Promise.all(workers.map((worker) => worker.close()));
 
       expect(calls.length).toBeLessThanOrEqual(28);
@@ -102,16 +103,17 @@ describe('a batch by key', () => {
   it('lets keys take turns, and the jobs without a key too', async () => {
     const topic = await createTopic('a1 a2 a3 a4 a5 b1 b2 b3 -1 -2 -3');
     const { batches } = record(topic, undefined, { maxSize: 2 });
-    await queue.idle();
+    await idle();
     expect(batches).toEqual(['a1 a2', 'b1 b2', '-1 -2', 'a3 a4', 'b3', '-3', 'a5']);
   });
 
   it("runs other keys at once, but a key's next batch only after the previous one", async () => {
     const topic = await createTopic('a1 a2 a3 b1');
-    const gate = Promise.withResolvers<void>();
+    const gate = new AbortController();
+    const opened = once(gate.signal, 'abort');
     const handler = async (jobs: Jobs): Promise<void> => {
       for (const job of jobs) await job.nack();
-      await gate.promise;
+      await opened;
     };
     const { batches } = record(topic, handler, { maxSize: 2, concurrency: 3 });
     await until('the other key has completed', async () => {
@@ -119,8 +121,8 @@ describe('a batch by key', () => {
       return acked === 1 && failed === 1;
     });
     expect(batches).toEqual(['a1 a2', 'b1']);
-    gate.resolve();
-    await queue.idle();
+    gate.abort();
+    await idle();
     expect(batches.slice(2)).toEqual(['a1! a2', 'a3']);
   });
 
@@ -180,7 +182,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     ],
   ])('a handler that %s keeps the order', async (_, handler, retries) => {
     const { batches } = record(await createTopic(FOUR), handler);
-    await queue.idle();
+    await idle();
     expect(batches).toEqual([FOUR, ...retries]);
   });
 
@@ -192,7 +194,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     const { batches } = record(await createTopic(FOUR), handler, { jobTimeoutMs: HOUR_MS / 60 });
     await until('the first job has completed', async () => (await readStats()).acked === 1);
     await queue.advance(HOUR_MS / 60);
-    await queue.idle();
+    await idle();
     expect(batches).toEqual([FOUR, 'a2! a3 a4']);
   });
 
@@ -223,15 +225,15 @@ describe('in a batch of a key whose concurrency is 1', () => {
       },
       { byKey: true, onError: () => undefined },
     );
-    await queue.idle();
+    await idle();
     expect([done, (await readStats()).dead]).toEqual([['a1', 'a2', 'a4'], 1]);
   });
 
   it('an ack that the cluster refuses makes the later jobs run again', async () => {
     await client.topics.create('small', { limits: { maxMessageBytes: 10 } });
-    const handler = (jobs: Jobs): void => void jobs[1]?.publish('small', 'x'.repeat(100));
+    const handler = (jobs: Jobs): void => jobs[1]?.publish('small', 'x'.repeat(100));
     const { batches } = record(await createTopic(FOUR), handler);
-    await queue.idle();
+    await idle();
     expect(batches).toEqual([FOUR, 'a2! a3 a4']);
   });
 
@@ -240,7 +242,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     const { batches } = record(topic, async (jobs) => {
       await topic.cancel(jobs[1]?.id ?? '');
     });
-    await queue.idle();
+    await idle();
     expect([batches, (await readStats()).acked]).toEqual([[FOUR], 3]);
   });
 
@@ -254,8 +256,35 @@ describe('in a batch of a key whose concurrency is 1', () => {
     };
     const schema = { '~standard': { version: 1, vendor: 'test', validate } } as const;
     const { batches } = record(client.topic<string>('jobs', { schema }));
-    await queue.idle();
+    await idle();
     expect([batches, (await readStats()).dead]).toEqual([['a1 a3', 'a4! a5'], 1]);
+  });
+
+  it('the outcomes of a worker whose leases have expired do not overtake the next run', async () => {
+    const topic = await createTopic(FOUR, { leaseMs: HOUR_MS });
+    const gate = new AbortController();
+    const opened = once(gate.signal, 'abort');
+    const stale = record(topic, () => opened, { maxSize: 4 });
+    await until('the batch has started', () => stale.batches.length === 1);
+    await queue.advance(HOUR_MS + 1, { waitForConsumers: false });
+    const [again] = await topic.receive({ max: 1 });
+    const stopped = stale.consumer.stop();
+    gate.abort();
+    await stopped;
+    await again?.ack();
+    const { batches } = record(topic);
+    await idle();
+    expect([again?.body, ...batches]).toEqual(['a1', 'a2 a3 a4']);
+  });
+
+  it('a release that pauses the key leaves the jobs in order until it is resumed', async () => {
+    const topic = await createTopic(`${FOUR} b1`);
+    const pause = (jobs: Jobs) => jobs[1]?.release({ delayMs: HOUR_MS, scope: 'key' });
+    const { batches } = record(topic, pause);
+    await idle();
+    expect(batches).toEqual([FOUR, 'b1']);
+    await queue.advance(HOUR_MS);
+    expect(batches).toEqual([FOUR, 'b1', 'a2 a3 a4']);
   });
 
   it('stopping with a timeout releases the jobs whose acks were waiting', async () => {
@@ -267,7 +296,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     await until('the batch has started', () => first.batches.length === 1);
     await first.consumer.stop({ timeoutMs: 0 });
     const { batches } = record(topic);
-    await queue.idle();
+    await idle();
     expect(batches).toEqual([FOUR]);
   });
 });
@@ -279,7 +308,7 @@ describe('in a batch without an order', () => {
     ['a1 a2 a3', { keys: { concurrency: null } }],
   ])('each of %s has its own outcome with %j', async (words, settings) => {
     const { batches } = record(await createTopic(words, settings), (jobs) => jobs[1]?.nack());
-    await queue.idle();
+    await idle();
     expect(batches).toEqual([words, `${words.split(' ')[1]}!`]);
   });
 });

@@ -1,3 +1,4 @@
+import { has } from '@rrmq/contract/features';
 import { REQUEST_MS } from '../../src/limits.ts';
 import type { QueueResult } from '../../src/results/result.ts';
 import { isWaiting, stepOfPurge, stepOfRedrive } from './background-tasks.ts';
@@ -13,7 +14,7 @@ import { saveFirstDelivery, saveStart } from './lease-starts.ts';
 import { type ModelMessage, isDead, leaseEnd } from './model-message.ts';
 import { runningMove, stepOfMove } from './moving.ts';
 import { stepOfEvictions } from './publishing.ts';
-import { freeAt } from './rate-limits.ts';
+import { freeAt, limitsOf } from './rate-limits.ts';
 import { expireLease } from './settling.ts';
 import type { Leftover, ReferenceState } from './state.ts';
 import type { Redriving, ReferenceTopic } from './topic.ts';
@@ -109,6 +110,16 @@ const first = (dues: readonly Due[]): Due | undefined =>
     undefined,
   );
 
+/** Makes an expiring job run again if it was leased together with others of an ordered key. */
+function revokeInBatch(state: ReferenceState, topic: ReferenceTopic, held: ModelMessage): void {
+  const { key } = held.message;
+  if (key === undefined || !has(state, 'batchesByKey')) return;
+  if (limitsOf(topic.settings, key).concurrency !== 1) return;
+  if (topic.holders(key).length === 1 && !topic.readyOf(key)[0]?.deliveries) return;
+  held.revokedThrough = held.deliveries;
+  topic.usesJobs = true;
+}
+
 function leases(state: ReferenceState): Due[] {
   return state.topics.flatMap((topic) =>
     topic.leased().flatMap((held) => {
@@ -118,8 +129,11 @@ function leases(state: ReferenceState): Due[] {
       const end = leaseEnd(lease, state.gaps);
       const act = (): void => {
         if (!lease.isDeferred) saveFirstDelivery(state, { topic, held, lease });
-        if (end === lease.registeredAt) expireLease(state, { topic, held });
-        else {
+        if (end === lease.registeredAt) {
+          if (!lease.isDeferred && (lease.prefetched || topic.settings.keys?.byPriority))
+            revokeInBatch(state, topic, held);
+          expireLease(state, { topic, held });
+        } else {
           if (!lease.prefetched) saveStart(state, { topic, held, lease });
           topic.move(held, { state: 'leased', lease: { ...lease, registeredAt: end } });
         }

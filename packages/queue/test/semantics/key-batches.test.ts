@@ -43,6 +43,21 @@ describeRules('a receive by key', (start) => {
     expect(t.receive(9, NEXT)).toEqual(['a2', 'a1']);
   });
 
+  it.each([
+    ['prefetched', {}, { prefetch: true }],
+    ['ordered by priority', { byPriority: true }, {}],
+  ] as const)(
+    'accepts no late ack that could overtake a job if it was %s',
+    async (_, keys, terms) => {
+      const t = await start({ keys: { ...defaultKeySettings, ...keys } });
+      t.publish(...keyed('a1', 'a2'), { text: 'a3', key: 'a', priority: 9 }, ...keyed('b1'));
+      for (const key of 'ab') t.receive(9, { ...of(key), ...terms, leaseMs: 1000 });
+      t.pass(1000).advance();
+      t.receive(1, of('a'));
+      expect([t.ack('a2').ok, t.ack('b1').ok]).toEqual([false, true]);
+    },
+  );
+
   it('starts another batch of a key while the key is below its concurrency', async () => {
     const t = await start({ keys: { ...defaultKeySettings, concurrency: 3 } });
     t.publish(...keyed('a1', 'a2', 'a3', 'a4', 'a5'));

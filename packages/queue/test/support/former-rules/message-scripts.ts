@@ -60,6 +60,18 @@ export const MESSAGE_SCRIPTS: readonly RuleScript[] = [
     },
   },
   {
+    name: 'a late ack in a prefetched batch of one key',
+    version: 25,
+    play(t) {
+      t.create('t');
+      t.publish({ text: 'a', key: 'k' }, { text: 'b', key: 'k' });
+      t.receive(2, { leaseMs: 1000, sameKey: true, prefetch: true });
+      t.pass(1000).advance();
+      t.receive(1);
+      t.ack('b');
+    },
+  },
+  {
     name: 'the dedup IDs of jobs that will never run',
     version: 24,
     play(t) {
