@@ -100,7 +100,7 @@ def start(client: Any, request: Json) -> Any:
     given = request["options"]
     slots = given.pop("slots", None)
     is_single = given.pop("isSingle", False)
-    names = {"maxSize": "max_size", "concurrency": "concurrency"}
+    names = {"maxSize": "max_size", "concurrency": "concurrency", "byKey": "by_key"}
     durations = {"maxWaitMs": "max_wait", "jobTimeoutMs": "job_timeout"}
     options = {names[name]: given[name] for name in given.keys() - durations.keys()}
     options |= {durations[name]: given[name] / 1000 for name in given.keys() & durations.keys()}

@@ -136,6 +136,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
   it.each([
     ['single jobs', {}],
     ['batches', { maxSize: 10 }],
+    ['batches by key', { maxSize: 10, byKey: true }],
   ])('leaves %s to other workers while it has no free slot', async (_, options) => {
     const [quiet, busy] = [await createTopic(0), await createTopic(0)];
     await start(1, quiet, options);
@@ -157,6 +158,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
     ['an ordinary topic', {}, {}],
     ['a topic with a rate limit', { rate: { limit: 1, periodMs: 300 } }, {}],
     ['a partial batch', {}, { maxSize: 10, maxWaitMs: 300 }],
+    ['a partial batch by key', {}, { maxSize: 10, maxWaitMs: 300, byKey: true }],
   ])('starts a late job of %s beside a backlog of slow jobs', async (_, settings, options) => {
     const [late, busy] = [await createTopic(0, settings), await createTopic(200)];
     await start(1, late, options);

@@ -64,7 +64,7 @@ export interface Plan {
 export type Planner = (jobs: readonly BatchedJob[]) => Plan | Promise<Plan>;
 export type SharedOptions = Pick<
   BatchOptions,
-  'maxSize' | 'maxWaitMs' | 'concurrency' | 'jobTimeoutMs'
+  'maxSize' | 'maxWaitMs' | 'byKey' | 'concurrency' | 'jobTimeoutMs'
 > & {
   /** The workers of a host that have the same name here share their slots. */
   readonly slots?: { readonly name: number; readonly limit: number };
