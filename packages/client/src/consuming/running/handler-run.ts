@@ -14,11 +14,11 @@ import { type Batch, type JobRecord, awaitsOutcome, isBatch } from '../jobs/job-
 import type { ConsumerLeases } from '../leases/consumer-leases.ts';
 import type { BatchLimits } from '../receiving/batch-collector.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
-import { OrderedBatch } from '../settling/ordered-batch.ts';
 import type { ActiveRuns } from './active-runs.ts';
 import type { CompletionHooks } from './completion-hooks.ts';
 import type { Isolation, IsolationMember } from './isolation.ts';
 import { JobTimeout } from './job-timeout.ts';
+import { OrderedBatch } from './ordered-batch.ts';
 import type { Slots } from './slots.ts';
 import type { SuspendedRuns } from './suspended-runs.ts';
 
