@@ -164,6 +164,9 @@ class BatchConsumer(Consumer):
                 self._release([*later, *reversed(refused)])
         self._notify()
 
+    def _limit_concurrency(self, concurrency: int) -> int:
+        return min(concurrency, self._limits.concurrency_max)
+
     def _create_slots(self) -> BatchSlots:
         return (KeyedSlots if self._limits.by_key else BatchSlots)(self, self._limits)
 
