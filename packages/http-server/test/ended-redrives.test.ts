@@ -174,6 +174,28 @@ describe.each([
   });
 });
 
+describe('an outage that follows a listed problem with another error', () => {
+  it.each([40, 180])('selects only its own jobs after %i minutes', async (minutes) => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await run(t, 'nack', 20, 'charge', 'Invalid address');
+    await pass(t, minutes * MINUTE_MS, 10 * MINUTE_MS);
+    await run(t, 'nack', 1);
+    await run(t, 'nack', 29);
+    const expected = ['jobs-failing 30', 'jobs-dying 30'];
+    expect(await countSelected(t, (await list(t)).problems)).toEqual(expected);
+    await recover(t);
+    expect(await countEnded(t)).toEqual(expect.arrayContaining(expected));
+  });
+
+  it('does not begin with one stray death', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
+    await run(t, 'nack', 30);
+    await pass(t, HOUR_MS, 10 * MINUTE_MS);
+    await run(t, 'nack', 1, 'charge', 'Invalid address');
+    expect(await countSelected(t, (await list(t)).problems)).toEqual(['jobs-dying 31']);
+  });
+});
+
 describe('a problem of dying jobs', () => {
   const start = () => JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
 

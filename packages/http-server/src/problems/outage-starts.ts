@@ -28,6 +28,18 @@ function findFirstDeath({ firstAt, bursts }: RecentDeaths): number {
 }
 
 /**
+ * Returns the last death before several jobs began to die of another cause. In a quiet topic, a
+ * problem can stay listed from one such outage into the next.
+ */
+export function findUnrelatedDeath({ bursts }: RecentDeaths): number {
+  const previous = bursts.findLast(({ last }, index) => {
+    const next = bursts[index + 1];
+    return next !== undefined && next.died >= FAILED_JOBS_MIN && isUnrelated(last, next.first);
+  });
+  return previous?.last.at ?? -Infinity;
+}
+
+/**
  * Remembers when the failures behind each problem began. The counts cover only recent jobs, but a
  * redrive must reach back to the start of the outage. Times are log times.
  */
@@ -43,13 +55,13 @@ export class OutageStarts {
 
   /**
    * Returns the start of an outage whose counted failures begin at `firstAt`. The outage of one
-   * job name continues that of its whole topic.
+   * job name continues that of its whole topic. An outage that had begun by `unrelatedAt` is over.
    */
-  date(scope: OutageScope, firstAt: number, now: number): number {
+  date(scope: OutageScope, firstAt: number, now: number, unrelatedAt = -Infinity): number {
     let startedAt = firstAt;
     for (const name of [scope.name, undefined]) {
       const known = this.#outages.get(toKey({ ...scope, name }));
-      if (known !== undefined && firstAt - known.seenAt < QUIET_MS)
+      if (known !== undefined && known.startedAt > unrelatedAt && firstAt - known.seenAt < QUIET_MS)
         startedAt = Math.min(startedAt, known.startedAt);
     }
     this.#outages.set(toKey(scope), { topicNumber: scope.topicNumber, startedAt, seenAt: now });
