@@ -126,6 +126,14 @@ describe('rrmq jobs reject', () => {
     expect((await run('dead ls refused')).out).toBe('a\nb\nc\n');
     expect((await run('dead ls refused --reason mistake')).out).toBe('a\n');
   });
+
+  it('warns of the jobs that the retention of dead letters deletes', async () => {
+    await real.client.topics.create('brief', { deadRetention: { maxMessages: 1 } });
+    await real.client.topic('brief').publishMany(['a', 'b', 'c'].map((body) => ({ body })));
+    expect((await run('jobs reject brief --state ready --dry-run')).err).toContain(
+      'Topic "brief" keeps only 1 dead letter, so this permanently deletes 2 jobs.',
+    );
+  });
 });
 
 it('a running job shows how long it has run, and on which worker', async () => {

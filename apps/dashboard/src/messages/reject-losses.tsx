@@ -1,7 +1,7 @@
+import { describeRejectionLoss } from '@rrmq/contract/internal';
 import { call, topicPath } from '../api.ts';
 import { useDryRun } from '../components/cascade.tsx';
 import { Problem } from '../components/notices.tsx';
-import { plural } from '../format.ts';
 
 interface Rejected {
   readonly topic: string;
@@ -11,13 +11,9 @@ interface Rejected {
 async function findLosses(rows: readonly Rejected[], signal: AbortSignal): Promise<string[]> {
   const losses: string[] = [];
   for (const { topic, changed } of rows) {
-    const { settings, stats } = await call<'getTopic'>(topicPath(topic), { signal });
-    const kept = settings.deadRetention?.maxMessages ?? Infinity;
-    const deleted = stats.dead + changed - kept;
-    if (deleted > 0)
-      losses.push(
-        `Topic “${topic}” keeps only ${plural(kept, 'dead letter')}, so this permanently deletes ${plural(deleted, 'job')}.`,
-      );
+    const found = await call<'getTopic'>(topicPath(topic), { signal });
+    const loss = describeRejectionLoss(found, changed);
+    if (loss !== undefined) losses.push(loss);
   }
   return losses;
 }

@@ -131,7 +131,7 @@ export {
 export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { describeCascade, sumCascades } from '../responses/cascades.ts';
-export { describeOverflowLoss } from '../topics/overflow-loss.ts';
+export { describeOverflowLoss, describeRejectionLoss } from '../topics/overflow-loss.ts';
 export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';
 export { crc32 } from '../crc32/index.ts';
 export { findDedupConflict } from '../messages/dedup-conflict.ts';

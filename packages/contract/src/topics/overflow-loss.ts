@@ -1,4 +1,4 @@
-// Predicts the jobs that `overflow: dead-letter` and `deadRetention` delete together, for the CLI and the dashboard.
+// Predicts the jobs that `deadRetention` deletes after an overflow or a rejection, for the CLI and the dashboard.
 import { durationText } from '../text/durations.ts';
 
 type Bound = number | null | undefined;
@@ -53,5 +53,17 @@ export function describeOverflowLoss(
     return `${eviction}. It keeps only ${countText(after.dead, 'dead letter')}, so that permanently deletes ${upTo}${countText(deleted, 'job')}`;
   return after.deadAgeMs <= withinMs
     ? `${eviction}. It permanently deletes dead letters after ${durationText(after.deadAgeMs)}`
+    : undefined;
+}
+
+/** Describes the dead letters that `deadRetention` deletes to make room for `rejected` jobs, if there are any. */
+export function describeRejectionLoss(
+  topic: { readonly name: string; readonly settings: Settings; readonly stats: Pick<Held, 'dead'> },
+  rejected: number,
+): string | undefined {
+  const kept = topic.settings.deadRetention?.maxMessages ?? Infinity;
+  const deleted = topic.stats.dead + rejected - kept;
+  return deleted > 0
+    ? `Topic "${topic.name}" keeps only ${countText(kept, 'dead letter')}, so this permanently deletes ${countText(deleted, 'job')}.`
     : undefined;
 }

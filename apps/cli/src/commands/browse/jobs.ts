@@ -1,5 +1,6 @@
 // The commands that count or change all jobs that match a filter.
 import type { BulkResult, RejectJobsOptions, RunNowOptions, StateFilter } from '@rrmq/client';
+import { describeRejectionLoss } from '@rrmq/contract/internal';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { ID_HELP, topicArgument } from '../../hints.ts';
@@ -195,9 +196,17 @@ async function reject(
     fields: { topic },
     run: (step) => client.jobs.reject({ ...step, ...defined(selection), state, recordedReason }),
     describe: (found) => `${formatMessages(found, state)} in ${describeScope(topic)}`,
+    onPreview: (preview) => warnOfLosses(session, preview),
     confirm: yes || ids.length > 0 ? undefined : (question) => confirm(io, question),
   });
   checkIds(topic, ids, result, state === 'all' ? 'unfinished' : state);
+}
+
+async function warnOfLosses({ io, client, call }: Session, preview: BulkResult): Promise<void> {
+  for (const { topic, changed } of preview.topics.filter((row) => row.changed > 0)) {
+    const loss = describeRejectionLoss(await client.topics.get(topic, call), changed);
+    if (loss !== undefined) warn(io, loss);
+  }
 }
 
 function select({ io }: Session, topic: string | undefined, ids: string[], options: FilterOptions) {

@@ -21,6 +21,8 @@ interface BulkCommand {
   readonly run: (options: BulkOptions) => Promise<BulkResult>;
   /** Describes a number of the selected messages. */
   readonly describe: (count: number) => string;
+  /** Prints any warnings about the preview, before the question. */
+  readonly onPreview?: (preview: BulkResult) => Promise<void>;
   readonly confirm: ((question: string) => Promise<void>) | undefined;
 }
 
@@ -39,6 +41,7 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
       ...(preview.refusal === undefined ? [] : [field('refusal', 'problem')]),
     ]);
   }
+  await command.onPreview?.(preview);
   const hasWork = !isDryRun && preview.changed > 0;
   if (hasWork)
     await command.confirm?.(
