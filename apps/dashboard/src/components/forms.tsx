@@ -76,7 +76,10 @@ export function ignoreRepeatedPresses(): void {
     event.preventDefault();
     event.stopPropagation();
   };
-  addEventListener('click', (event) => event.detail > 1 && ignore(event), { capture: true });
+  // Users turn several pages with quick clicks.
+  const isRepeatedClick = ({ detail, target }: MouseEvent): boolean =>
+    detail > 1 && !(target instanceof Element && target.closest('nav.pager'));
+  addEventListener('click', (event) => isRepeatedClick(event) && ignore(event), { capture: true });
   const isHeldEnter = ({ key, repeat, target }: KeyboardEvent): boolean =>
     repeat && key === 'Enter' && !(target instanceof HTMLTextAreaElement);
   addEventListener('keydown', (event) => isHeldEnter(event) && ignore(event), { capture: true });

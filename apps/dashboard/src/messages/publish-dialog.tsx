@@ -1,5 +1,6 @@
 import { useState } from 'preact/hooks';
 import { call, topicPath } from '../api.ts';
+import { useDryRun } from '../components/cascade.tsx';
 import { NumberField, durationOf } from '../components/fields.tsx';
 import {
   Dialog,
@@ -9,6 +10,7 @@ import {
   numberOf,
   textOf,
 } from '../components/forms.tsx';
+import { countIn } from '../topics/counts.ts';
 import type { Message } from './content.ts';
 import { DedupFields, readDedupFields } from './dedup-fields.tsx';
 import {
@@ -88,6 +90,23 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       <RetryFields original={original} />
       <DedupFields />
       {original && <OriginalFields topic={topic} original={original} replacement={replacement} />}
+      <EvictionNotice topic={topic} />
     </Dialog>
+  );
+}
+
+/** Warns if the topic is full, and its overflow policy removes another job to accept this one. */
+function EvictionNotice({ topic }: { topic: string }) {
+  const { result } = useDryRun((signal) => call<'getTopic'>(topicPath(topic), { signal }));
+  if (result === undefined) return null;
+  const { overflow, maxMessages } = result.settings.limits;
+  const live = countIn(result, 'all') - result.stats.dead;
+  if (overflow === 'reject' || live < (maxMessages ?? Infinity)) return null;
+  return (
+    <p class="banner warn" role="status">
+      This topic is full, so publishing{' '}
+      {overflow === 'drop-oldest' ? 'permanently deletes' : 'dead-letters'} at least one ready job
+      to make room.
+    </p>
   );
 }

@@ -91,7 +91,7 @@ export function useReplacement(topic: string, original: Message | undefined): Re
 
 /** Says what a copy loses, and offers to delete the original. */
 export function OriginalFields(props: Original & { readonly replacement: Replacement }) {
-  const { dedupId, flow, ownFlow } = props.original;
+  const { dedupId, flow, ownFlow, state } = props.original;
   const { isChosen, choose, preview } = props.replacement;
   return (
     <>
@@ -101,10 +101,16 @@ export function OriginalFields(props: Original & { readonly replacement: Replace
           duplicate.
         </p>
       )}
+      {state === 'leased' && (
+        <p class="banner warn">
+          A worker has received the original, so the copy can repeat its work. Deleting the original
+          cancels its lease, but does not undo that work.
+        </p>
+      )}
       {flow && !flow.replay && (
         <p class="banner warn">
           The copy is not part of {flow.id}, so no step or parent job receives its result.
-          {props.original.state !== 'completed' &&
+          {state !== 'completed' &&
             ' If you delete the original, that flow can never complete this step. To retry a failed step in its flow, redrive it instead.'}
         </p>
       )}

@@ -95,6 +95,10 @@ interface Props extends Causes {
 export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dead }: Props) {
   const { topics, groups, consequences } = dead;
   const steps = { state: 'step-retrying' };
+  // The statistics count the jobs in a dead-letter topic as ready.
+  const moved = groups
+    .flatMap(({ parked = [] }) => parked)
+    .reduce((sum, { count }) => sum + count, 0);
   return (
     <div class="columns attention">
       {stepRetrying.length > 0 && (
@@ -130,10 +134,13 @@ export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dea
         groups={groups}
         more={
           topics > 0 && (
-            <a href={topicsHref({ filter: 'dead', sort: 'dead' })}>
-              {deadTotal !== undefined && `${formatCount(deadTotal)} in `}
-              {plural(topics, 'topic')}
-            </a>
+            <span>
+              <a href={topicsHref({ filter: 'dead', sort: 'dead' })}>
+                {deadTotal !== undefined && `${formatCount(deadTotal)} in `}
+                {plural(topics, 'topic')}
+              </a>
+              {moved > 0 && ` and ${formatCount(moved)} in dead-letter topics`}
+            </span>
           )
         }
         allClear={

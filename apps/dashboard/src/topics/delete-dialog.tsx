@@ -87,9 +87,7 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
       submit={submit}
       onClose={onClose}
     >
-      {preview.result && (
-        <p>This permanently deletes the topic and {describeJobs(preview.result.messages)}.</p>
-      )}
+      <p>This permanently deletes the topic and {describeJobs(countIn(topic, 'all'))}.</p>
       <CascadeNotice result={preview.result} error={error ?? preview.error} />
       <DependentList
         title={`Runs of ${plural(schedules.length, 'schedule')} will fail until the topic is created again:`}

@@ -121,7 +121,8 @@ function PurgeDialog({ topic, onClose }: Props) {
   return (
     <Dialog
       title={`Purge ${topic.name}?`}
-      action={preview.result ? `Purge ${plural(preview.result.purged, 'job')}` : 'Purge'}
+      // A purge also deletes the jobs that arrive after its dry run, so the count follows the statistics.
+      action={`Purge ${plural(countIn(topic, state), 'job')}`}
       isDangerous
       isBlocked={preview.result === undefined}
       submit={submit}

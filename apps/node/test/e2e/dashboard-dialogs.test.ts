@@ -420,6 +420,53 @@ withBrowser("The dashboard's dialogs", () => {
     await expectAccessible();
   });
 
+  it.each([
+    ['Purge', 'Purge 103 jobs'],
+    ['Delete topic', 'deletes the topic and its 103 jobs'],
+  ])('count the jobs that arrive while “%s” is open', async (button, text) => {
+    const topic = `busy-${button.length}`;
+    await fill(topic, 3);
+    await visit(`topics/${topic}`);
+    await tab.press(button);
+    await tab.sees(text.replace('103', '3'));
+    await fill(topic, 100);
+    await tab.sees(text);
+  });
+
+  it('warn that a copy repeats a leased job, and evicts another job from a full topic', async () => {
+    const id = await fill('full', 2, { limits: { maxMessages: 2, overflow: 'drop-oldest' } });
+    await lease('full');
+    await visit(`topics/full/messages/${id}`);
+    await tab.press('Republish');
+    await tab.sees('A worker has received the original');
+    await tab.sees('This topic is full, so publishing permanently deletes at least one ready job');
+    await expectAccessible();
+  });
+
+  it('turn one page for each quick click', async () => {
+    await send('PUT', 'topics/pages', {});
+    const messages = Array.from({ length: 100 }, (_, at) => ({
+      name: `page-${at}`,
+      topic: 'pages',
+      body: at,
+    }));
+    const { id } = await send('POST', 'flows', { messages });
+    await visit(`flows/${String(id)}`);
+    await getButton('Next').click({ clickCount: 3, delay: 50 });
+    await tab.sees('Showing 61 to 80 of 100 steps.');
+  });
+
+  it('count the dead jobs in a dead-letter topic beside the other dead letters', async () => {
+    await send('PUT', 'topics/parked', {});
+    await fill('moving', 4, { deadLetterTo: { topic: 'parked' } });
+    await fill('staying');
+    await settle('moving', 'reject', 4);
+    await settle('staying', 'reject');
+    await visit('');
+    await tab.sees('and 4 in dead-letter topics');
+    await expectAccessible();
+  });
+
   it('count the completed jobs that are deleted with a topic', async () => {
     await fill('archive', 3, { retention: { completedMs: 3_600_000 } });
     await settle('archive', 'ack', 2);
