@@ -16,7 +16,7 @@ import { type Handler, HandlerConsumer, parseConcurrency } from './running/handl
 import type { Work } from './running/handler-run.ts';
 import type { Isolation } from './running/isolation.ts';
 import type { Middleware } from './running/middleware.ts';
-import { CONCURRENCY_MAX, type SharedSlots } from './running/shared-slots.ts';
+import { CONCURRENCY_MAX, type SharedSlots } from './shared-slots.ts';
 
 /** The key of the process's consumers by `id`. A hot reload creates a new copy of this module, but keeps the globals. */
 const CONSUMERS_BY_ID = Symbol.for('rrmq.consumers-by-id.v1');

@@ -13,13 +13,13 @@ import type { ConsumerLeases } from '../leases/consumer-leases.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { MakePrefetcher } from '../receiving/consumer.ts';
 import type { Prefetcher } from '../receiving/prefetcher.ts';
+import type { SharedSlots } from '../shared-slots.ts';
 import { ActiveRuns } from './active-runs.ts';
 import type { CompletionHooks } from './completion-hooks.ts';
 import { DurableRuns } from './durable-runs.ts';
 import { type Activity, isEmbeddedQueue, joinEmbeddedQueue } from './embedded-link.ts';
 import { HandlerRun, type RunParts, type Work } from './handler-run.ts';
 import type { Isolation, IsolationMember } from './isolation.ts';
-import type { SharedSlots } from './shared-slots.ts';
 import { Slots } from './slots.ts';
 
 /** How long synchronous handlers may run back to back before the event loop gets a turn. */

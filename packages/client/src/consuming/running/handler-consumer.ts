@@ -9,9 +9,9 @@ import type { Delivery } from '../jobs/delivery.ts';
 import { HandlerContext } from '../jobs/handler-context.ts';
 import { Lifecycle } from '../lifecycle.ts';
 import type { MakePrefetcher } from '../receiving/consumer.ts';
+import { CONCURRENCY_MAX } from '../shared-slots.ts';
 import { CompletionHooks, type HookOptions } from './completion-hooks.ts';
 import { type DispatchOptions, Dispatcher } from './dispatcher.ts';
-import { CONCURRENCY_MAX } from './shared-slots.ts';
 
 export { Reject, RetryLater, Snooze } from '../../handlers/handler-errors.ts';
 

@@ -1,4 +1,4 @@
-import type { Member, Share, SharedSlots } from './shared-slots.ts';
+import type { Member, Share, SharedSlots } from '../shared-slots.ts';
 
 /** Counts the concurrency slots of a consumer. Only `HandlerRun` takes and returns them. */
 export class Slots {

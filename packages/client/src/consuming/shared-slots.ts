@@ -6,8 +6,8 @@
  * not wait for jobs. Slots that no consumer wants stay open, and all consumers may wait for jobs for
  * them. A job that then finds the slots taken is released.
  */
-import { wholeNumber } from '../../common/options.ts';
-import { type Timer, clearTimeout, performance, setTimeout } from '../../platform/timers.ts';
+import { wholeNumber } from '../common/options.ts';
+import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 
 /** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
 export const CONCURRENCY_MAX = 10_000;
