@@ -43,6 +43,21 @@ it('keeps a retrying job first in its key, and the due times of other jobs', asy
   expect(await real.bodies('t')).toEqual(['open', 'deposit']);
 });
 
+it('keeps the due time of a retrying job whose key has no order', async () => {
+  const exceptions = { ordered: { concurrency: 1 }, slow: { rate: { limit: 9, periodMs: 1000 } } };
+  await real.client.topics.create('t', { keys: { concurrency: 3, exceptions } });
+  for (const key of ['ordered', 'slow', 'other']) {
+    await run(`publish t --key ${key} ${key}`);
+    await (await receiveOne('t')).nack({ delayMs: 600_000 });
+  }
+  const lines = await lose('t');
+  const env = { RRMQ_TOKEN: (await run('token create narrow publish:t')).trim() };
+  const published = await real.run(['publish', 't', '--messages'], { stdin: [lines], env });
+  expect(published.code).toBe(0);
+  expect(await real.bodies('t')).toEqual(['ordered']);
+  expect((await real.client.topics.get('t')).stats.delayed).toBe(2);
+});
+
 it('exports completed jobs in the order in which they ran', async () => {
   await run('topic create t --retention 1d; topic create u; publish t --key k a b c');
   for (let left = 3; left > 0; left -= 1) await (await receiveOne('t')).ack();

@@ -14,6 +14,7 @@ import { parseText } from '../browse/filters.ts';
 import { type WaitOptions, addWaitTimeout, waitForResult } from '../job/wait.ts';
 import { publishAll } from './batches.ts';
 import { STDIN_AND_FILE, addFieldOptions, fieldsOf } from './one-message.ts';
+import { type IsOrdered, orderedKeysOf } from './ordered-keys.ts';
 import { type Format, type Source, fromArguments, fromFiles, fromInput } from './source.ts';
 
 const seeHelp = 'Run `rrmq publish --help` for usage.';
@@ -71,10 +72,11 @@ export function addPublishCommand(program: RrmqCommand): void {
     .details(help)
     .run(async ({ io, connect }, topic: string, texts: string[], options: PublishOptions) => {
       checkFields(options);
-      const source = await sourceOf(io, texts, options);
+      const session = waits(options) ? connect(EXACT_BODIES) : connect();
+      const source = await sourceOf(io, texts, options, orderedKeysOf(session, topic));
       const messages = withOptions(source.messages, options);
-      if (waits(options)) return publishAndWait(connect(EXACT_BODIES), topic, messages, options);
-      return publishAll(connect(), topic, { ...source, messages }, options);
+      if (waits(options)) return publishAndWait(session, topic, messages, options);
+      return publishAll(session, topic, { ...source, messages }, options);
     });
 }
 
@@ -142,9 +144,10 @@ deduplication ID, retry settings, origin, delivery time and expiry time, unless
 an option overrides it. It also reads exports of the dashboard and the HTTP API.
 Imported jobs get new IDs and publish times, and lose their state and
 failure history. Those that were dead or completed get the topic's default TTL.
-A job with a key that was retrying or snoozed is ready at once, so that it keeps
-its order. The jobs of an export are deduplicated against the topic, but not
-against each other. In their own topic, they are not copied to subscribers.
+If a key has a concurrency of 1, a job that was retrying or snoozed is ready at
+once, so that it keeps its order. The jobs of an export are deduplicated against
+the topic, but not against each other. In their own topic, they are not copied
+to subscribers.
 Restoring an origin needs the "publish" scope on the origin's topic.
 If you have edited "body" so that it differs from "bodyText", "body" is used.
 
@@ -173,6 +176,7 @@ async function sourceOf(
   io: Io,
   messages: readonly string[],
   options: PublishOptions,
+  isOrdered: IsOrdered,
 ): Promise<Source> {
   const { file: listed = [], contentType, dedupId } = options;
   const files = [...new Set(listed)];
@@ -188,8 +192,8 @@ async function sourceOf(
   }
   if (waits(options) && options.skip > 0)
     throw usageFailure('--wait cannot be combined with --skip.', seeHelp);
-  if (isInput && files.length === 0) return fromInput(io, { format, contentType });
-  if (messages.length === 0) return fromFiles(io, files, { format, contentType });
+  if (isInput && files.length === 0) return fromInput(io, { format, contentType, isOrdered });
+  if (messages.length === 0) return fromFiles(io, files, { format, contentType, isOrdered });
   if (isInput) throw usageFailure(STDIN_AND_FILE, seeHelp);
   if (files.length > 0 || format !== 'whole') {
     throw usageFailure(

@@ -8,6 +8,7 @@ import { describeMalformedJson } from '../../malformed-json.ts';
 import { contentOf, isJson, jsonOf } from '../../message-content.ts';
 import { capitalize, warn } from '../../terminal/text.ts';
 import { ONE_PER_LINE_HINT, inputName, readAll, readBytes, readLines } from './input.ts';
+import type { IsOrdered } from './ordered-keys.ts';
 import { RECORD_BYTES_MAX, recordParser } from './record.ts';
 
 const JSON_TYPE = 'application/json';
@@ -30,6 +31,8 @@ export interface SourceOptions {
   readonly file?: string | undefined;
   /** Content type of a message that is read as bytes. */
   readonly contentType?: string | undefined;
+  /** Describes the keys of the topic that receives complete messages. */
+  readonly isOrdered?: IsOrdered;
 }
 
 /** Creates a source from message bodies passed as command-line arguments. */
@@ -105,7 +108,7 @@ export async function openInput(
 async function* parse(
   input: AsyncIterable<Buffer>,
   io: Io,
-  { format, file, contentType }: SourceOptions,
+  { format, file, contentType, isOrdered }: SourceOptions,
 ): AsyncGenerator<NewMessage> {
   const name = inputName(file);
   if (format === 'bytes' && contentType !== JSON_TYPE) {
@@ -122,7 +125,7 @@ async function* parse(
     yield format === 'bytes' ? jsonOf(text) : toMessage(text, capitalize(name));
     return;
   }
-  const parseRecord = recordParser(io);
+  const parseRecord = recordParser(io, isOrdered);
   let number = 0;
   const bytesMax = format === 'messages' ? RECORD_BYTES_MAX : undefined;
   for await (const line of readLines(input, name, bytesMax)) {
