@@ -748,6 +748,18 @@ describe('a job that waits for its batch', () => {
     expect(calls.flat()).toEqual(numbers(6));
   });
 
+  it('keeps its turn under a rate when another key is paused', async () => {
+    const rate = { limit: 1, periodMs: 24 * HOUR_MS };
+    const topic = await createTopic<string>([], { keys: { rate } });
+    await topic.publishMany(['a', 'b', 'c'].map((key) => ({ body: key, key })));
+    const { batches } = record(topic, { ...WAITING, maxSize: 10 });
+    await leased(3);
+    await client.topics.pause('jobs', { key: 'b' });
+    await queue.advance(WAITING.maxWaitMs);
+    await leased(0);
+    expect([batches, await readStats()]).toMatchObject([[['a', 'c']], { ready: 1, delivered: 3 }]);
+  });
+
   it('does not start if its topic was paused while the process was blocked', async () => {
     const sdk = new URL('../../dist/index.js', import.meta.url).href;
     const operator = `

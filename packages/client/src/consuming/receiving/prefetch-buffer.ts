@@ -117,13 +117,8 @@ export class PrefetchBuffer<Body> {
 
   /** Removes the messages that have ended, wherever they are. */
   removeEnded(nowMs: number): void {
-    const arrivals = this.#arrivals.cut(this.size);
-    const records = this.#waiting.cut(this.size);
-    this.bytes = 0;
-    for (const [index, record] of records.entries()) {
-      if (this.#hasEnded(record, nowMs)) this.#discard(record);
-      else this.push(record, arrivals[index] ?? nowMs);
-    }
+    for (const ended of this.#remove((record) => this.#hasEnded(record, nowMs)))
+      this.#discard(ended);
   }
 
   /** Releases the last `count` messages. */
@@ -132,6 +127,29 @@ export class PrefetchBuffer<Body> {
     const records = this.#waiting.cut(count);
     for (const record of records) this.bytes -= record.bytes;
     this.#options.release(records);
+  }
+
+  /** Removes and returns the messages that match, and keeps the order of the others. */
+  #remove(matches: (record: JobRecord) => boolean): JobRecord[] {
+    const arrivals = this.#arrivals.cut(this.size);
+    const records = this.#waiting.cut(this.size);
+    const removed: JobRecord[] = [];
+    this.bytes = 0;
+    for (const [index, record] of records.entries()) {
+      if (matches(record)) removed.push(record);
+      else this.push(record, arrivals[index] ?? 0);
+    }
+    return removed;
+  }
+
+  /**
+   * Releases the `unconfirmed` ones of the `asked` messages, with those that must not overtake them.
+   * If any was confirmed, the other keys may go on. A release would cost them their turn under a rate.
+   */
+  #releaseUnconfirmed(asked: readonly JobRecord[], unconfirmed: readonly JobRecord[]): void {
+    if (asked.filter(isLeased).length <= unconfirmed.length) return this.releaseLast(this.size);
+    const keys = new Set(unconfirmed.map(({ job }) => job.key));
+    return this.#options.release(this.#remove(({ job }) => keys.has(job.key)));
   }
 
   #hasEnded(record: JobRecord, nowMs: number): boolean {
@@ -169,8 +187,7 @@ export class PrefetchBuffer<Body> {
     this.#isConfirming = true;
     const sentMs = performance.now();
     const unconfirmed = await extender.confirm(next);
-    // The later messages must not overtake these.
-    if (unconfirmed.length > 0) this.releaseLast(this.size);
+    if (unconfirmed.length > 0) this.#releaseUnconfirmed(next, unconfirmed);
     const wantedMs = (performance.now() - sentMs) * FRESH_ROUND_TRIPS;
     this.#freshMs = Math.min(Math.max(wantedMs, FRESH_MS_MIN), WAITING_MS_MAX);
     this.#isConfirming = false;
