@@ -1,4 +1,5 @@
 import { writeFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import {
@@ -457,6 +458,31 @@ describe('a message that blocks or crashes its consumer', () => {
     expect(await runModule(file)).toEqual({ code: 0, output: '' });
     for (const topic of [mails, reports])
       expect(await statsOf(topic)).toMatchObject({ acked: 1, failed: 0 });
+  });
+
+  it('times out after blocking from its start, although another consumer has a job', async () => {
+    const [mails, reports] = [await topicOf([1]), await topicOf([1], { maxFailures: 1 })];
+    const outcomes: unknown[] = [];
+    let hasStarted = false;
+    const sender = mails.consume(async () => {
+      hasStarted = true;
+      await until('the report has ended', () => outcomes.length > 0);
+    });
+    await until('the mail has started', () => hasStarted);
+    const renderer = reports.consume(
+      async () => {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+        await delay(100);
+      },
+      {
+        jobTimeoutMs: 800,
+        onError: (error) => void outcomes.push(error),
+        onCompleted: () => outcomes.push('completed'),
+      },
+    );
+    await until('the report has ended', () => outcomes.length > 0);
+    await Promise.all([sender.stop(), renderer.stop()]);
+    expect(outcomes).toMatchObject([{ name: 'TimeoutError' }]);
   });
 
   it.each(['consume', 'consumeBatch'])(

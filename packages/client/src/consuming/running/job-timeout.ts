@@ -20,7 +20,8 @@ export class JobTimeout {
   readonly #run: TimedRun;
   /** The time from which the timeout counts. */
   #sinceMs = performance.now();
-  #countExcusedMs: () => number;
+  /** Exists once the timer has started. A block before the handler's first `await` is its own. */
+  #countExcusedMs: (() => number) | undefined;
   /** The part of the excused time that has been added to `#sinceMs`. */
   #excusedMs = 0;
   #alarm: Alarm | undefined;
@@ -32,7 +33,6 @@ export class JobTimeout {
     this.#clock = clock;
     this.#blocking = blocking;
     this.#run = run;
-    this.#countExcusedMs = blocking.startExcusing();
   }
 
   /** Returns whether at least `ms` milliseconds of real time have counted toward the timeout. */
@@ -44,13 +44,14 @@ export class JobTimeout {
   start(): void {
     this.stop();
     this.#isOverdue = false;
+    this.#countExcusedMs ??= this.#blocking.startExcusing();
     this.#alarm = this.#clock.setAlarm(this.#sinceMs, this.#limitMs, () => this.#expire());
   }
 
   /** Starts the timer, and counts from now. */
   restart(): void {
     this.#sinceMs = performance.now();
-    this.#countExcusedMs = this.#blocking.startExcusing();
+    this.#countExcusedMs = undefined;
     this.#excusedMs = 0;
     this.start();
   }
@@ -71,7 +72,7 @@ export class JobTimeout {
   }
 
   #expire(): void {
-    const blockedMs = this.#countExcusedMs() - this.#excusedMs;
+    const blockedMs = (this.#countExcusedMs?.() ?? 0) - this.#excusedMs;
     this.#excusedMs += blockedMs;
     if (blockedMs > 0) return this.#postpone(blockedMs);
     // Only the end of a request shows whether the cluster has caused the delay.
