@@ -155,6 +155,15 @@ def test_a_changed_number_of_children_is_a_conflict() -> None:
         run_handler(handle, children={"cells": 1}, resume=True)
 
 
+def test_the_iterator_of_the_bodies_can_make_durable_calls() -> None:
+    def handle(job: rrmq.Job) -> object:
+        pages = (job.step(f"upload:{at}", str, at) for at in range(3))
+        return job.call_many("cells", "cells", pages)
+
+    outcome = run_handler(handle, children={"cells": lambda job: job.body}, resume=True)
+    assert outcome.result == ["0", "1", "2"]
+
+
 def test_the_results_have_the_type_of_their_topic(client: rrmq.Client) -> None:
     days = client.topic("days", result=date)
 
