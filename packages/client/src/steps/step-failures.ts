@@ -23,6 +23,8 @@ interface Failure {
   readonly callsBefore: number;
   /** Whether the failure is recorded as caught, or such an update is queued. */
   isCaught: boolean;
+  /** Set if a fan-out has returned the failure among its outcomes, instead of throwing it. */
+  readonly isCollected?: true;
 }
 
 /**
@@ -90,6 +92,7 @@ export class StepFailures {
       attempt: 1,
       callsBefore: call.scope.calls.length,
       isCaught: step.phase !== 'failed',
+      isCollected: true,
     };
     for (const each of errors.keys()) this.#received.set(each, failure);
     // A recorded call that is still missing shows that an earlier run has acted on these outcomes.
@@ -160,7 +163,8 @@ export class StepFailures {
     const siblings = new Set(scope.calls.slice(0, first?.callsBefore ?? 0));
     for (const failure of this.#received.values()) {
       const isLater = failure.order > (first?.order ?? Infinity) && siblings.has(failure.call);
-      if (isLater && failure.remedy === 'redrive-child') this.#mark(failure, false);
+      const wasThrown = failure.remedy === 'redrive-child' && failure.isCollected !== true;
+      if (isLater && wasThrown) this.#mark(failure, false);
     }
     const undone = this.#races.list(scope).filter((race) => this.#isUndoneBy(race, error));
     for (const race of undone) this.#races.undo(race);

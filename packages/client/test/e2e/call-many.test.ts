@@ -155,7 +155,9 @@ describe('job.callMany', () => {
     }, quiet);
     parents.consume(async (job) => {
       const outcomes = await job.callMany('page', children, range(3), { settle: true });
-      const errors = outcomes.flatMap((each) => (each.status === 'rejected' ? [each.reason as JobFailed] : []));
+      const errors = outcomes.flatMap((each) =>
+        each.status === 'rejected' ? [each.reason as JobFailed] : [],
+      );
       if (errors.length > 0) throw new AggregateError(errors);
       return outcomes;
     }, quiet);
@@ -166,6 +168,47 @@ describe('job.callMany', () => {
       range(3).map((value) => ({ status: 'fulfilled', value })),
     );
     expect(runs.toSorted((a, b) => Number(a) - Number(b))).toEqual([0, 0, 1, 2, 2]);
+  });
+
+  it('keeps the outcomes that the handler has acted on, when an earlier child fails the job', async () => {
+    const runs: unknown[] = [];
+    children.consume(({ body, redrives }) => {
+      runs.push(body);
+      if (redrives === 0) throw new Reject('The model is down');
+    }, quiet);
+    parents.consume(async (job) => {
+      const cover = job.call('cover', children, 'cover');
+      const pages = job.callMany('page', children, ['page'], { settle: true });
+      const [[outcome]] = await Promise.all([pages, cover.catch(() => undefined)]);
+      await job.step('report', () => undefined);
+      await cover;
+      return outcome?.status;
+    }, quiet);
+    const { id } = await parents.publish(null);
+    await untilState(id, 'dead');
+    await parents.deadLetters.redrive({ ids: [id] });
+    expect(await parents.waitFor(id, WAIT)).toBe('rejected');
+    expect(runs).toEqual(['cover', 'page', 'cover']);
+  });
+
+  it('waits for matching code if the remaining children would go to another topic', async () => {
+    await client.topics.update(children, { limits: { maxMessages: 1 } });
+    const errors: unknown[] = [];
+    const other = await newTopic();
+    let target = children;
+    parents.consume((job) => job.callMany('page', target, range(2)), {
+      idleMs: 0,
+      onError: (error) => errors.push(error),
+    });
+    const { id } = await parents.publish(null);
+    await untilState(id, 'waiting');
+    target = other;
+    echo();
+    await until('the conflict', () => errors.length > 0);
+    expect(String(errors[0])).toContain(`has begun to publish the children of step "page"`);
+    target = children;
+    await queue.advance(60_000, WAIT);
+    expect(await parents.waitFor(id, WAIT)).toEqual([0, 1]);
   });
 
   it('continues on another worker after a part of its children', async () => {
