@@ -46,7 +46,7 @@ export async function readOutcomes(
             : await settleValidation(validate(result));
       } else if (child.state === 'dead' || child.state === 'removed') {
         const own = { ...step, child, reason };
-        const recorded = recordChildError(own);
+        const recorded = recordChildError(own, index);
         const error = restoreChildError(children.topic, children.getMessage(index), own, recorded);
         failures.set(error, recorded);
         all[index] = { status: 'rejected', reason: error };

@@ -21,7 +21,7 @@ import {
   checkSwitch,
   resolveChildFields,
 } from './child-options.ts';
-import { type StepError, restoreChildError } from './step-errors.ts';
+import { type StepError, findFailedIndex, restoreChildError } from './step-errors.ts';
 import { type Policy, parsePolicy } from './step-policy.ts';
 import type { JobStep, StepContext, StepPolicy, WaitForSignalOptions } from './step-types.ts';
 
@@ -146,7 +146,7 @@ export function fanOutOperation(
     },
     validate: createValidator(isTopicObject(target) ? target[RESULT_SCHEMA] : undefined, 'result'),
     toError: (step, error) =>
-      restoreChildError(topic, children.getMessage(step.children?.failedIndex ?? 0), step, error),
+      restoreChildError(topic, children.getMessage(findFailedIndex(step, error)), step, error),
   };
 }
 

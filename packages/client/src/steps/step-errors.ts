@@ -167,12 +167,21 @@ export function restoreError({ name = 'Error', message, stack = '', data }: Step
   return Object.assign(error, properties, { name, stack: ownStack });
 }
 
-/** Describes a failed child. The description includes its ID, which a later redrive would change. */
-export const recordChildError = ({ reason = '', child }: JobStep): StepError => ({
+/** Describes a failed child. The description includes its ID and its index in a fan-out, which a later redrive would change. */
+export const recordChildError = (
+  { reason = '', child, children }: JobStep,
+  index = children?.failedIndex,
+): StepError => ({
   name: 'JobFailed',
   message: shorten(reason, BYTES_MAX.message + BYTES_MAX.stack),
-  data: { id: child?.id },
+  data: { id: child?.id, index },
 });
+
+/** Returns the index of the child that a fan-out has failed with. */
+export function findFailedIndex({ children }: JobStep, error: StepError): number {
+  const recorded = propertyOf(error.data, 'index');
+  return typeof recorded === 'number' ? recorded : (children?.failedIndex ?? 0);
+}
 
 /** Builds the error of a call from its step, because the child may be gone or the worker may not be allowed to read it. */
 export function restoreChildError(

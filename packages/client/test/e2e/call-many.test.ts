@@ -191,6 +191,32 @@ describe('job.callMany', () => {
     expect(runs).toEqual(['cover', 'page', 'cover']);
   });
 
+  it('gives a resumed handler the child that it has caught, even after a redrive of that child', async () => {
+    children.consume(({ redrives }) => {
+      if (redrives === 0) throw new Reject('The model is down');
+    }, quiet);
+    const seen: { id: string; body: unknown }[] = [];
+    const handler: Handler<unknown> = async (job) => {
+      await job.callMany('page', children, ['first', 'second']).catch((error: JobFailed) => {
+        seen.push({ id: error.job.id, body: error.job.body });
+      });
+      await job.waitForSignal('go');
+    };
+    const first = parents.consume(handler, { idleMs: 0 });
+    const { id } = await parents.publish(null);
+    await until('the parent waits for the signal', async () => {
+      const { waitsFor, children: counts } = await parents.message(id);
+      return waitsFor?.[0]?.name === 'go' && counts?.failed === 2;
+    });
+    await first.stop();
+    await children.deadLetters.redrive({ ids: [seen[0]?.id ?? ''] });
+    parents.consume(handler);
+    await parents.signal(id, 'go');
+    await parents.waitFor(id, WAIT);
+    expect(seen.length).toBeGreaterThan(1);
+    expect(seen.at(-1)).toEqual(seen[0]);
+  });
+
   it('waits for matching code if the remaining children would go to another topic', async () => {
     await client.topics.update(children, { limits: { maxMessages: 1 } });
     const errors: unknown[] = [];
