@@ -21,11 +21,16 @@ async function pass(t: JobCalls, ms: number, stepMs = 15_000): Promise<void> {
 }
 
 /** Runs `count` jobs with one outcome, and lets half a minute pass. */
-async function run(t: JobCalls, outcome: 'ack' | 'nack', count: number, name = 'charge') {
+async function run(
+  t: JobCalls,
+  outcome: 'ack' | 'nack',
+  count: number,
+  { name = 'charge', reason = 'Down' } = {},
+) {
   const messages = Array.from({ length: count }, () => ({ body: 1, attributes: { name } }));
   await t.ok('POST', 'topics/orders/messages', { messages });
   const jobs = (await new TopicCalls(t.node, 'orders').receive({ max: count })).messages;
-  const settled = jobs.map(({ token }) => (outcome === 'ack' ? token : { token, reason: 'Down' }));
+  const settled = jobs.map(({ token }) => (outcome === 'ack' ? token : { token, reason }));
   await t.ok('POST', 'topics/orders/settle', { [outcome]: settled });
   await pass(t, 30_000);
 }
@@ -88,10 +93,10 @@ describe.each([
 
   it('covers every job name that the outage has reached', async () => {
     await using t = await start();
-    await run(t, 'nack', 30, 'charge');
-    await run(t, 'nack', 30, 'refund');
-    await run(t, 'ack', 20, 'charge');
-    await run(t, 'ack', 20, 'refund');
+    await run(t, 'nack', 30, { name: 'charge' });
+    await run(t, 'nack', 30, { name: 'refund' });
+    await run(t, 'ack', 20, { name: 'charge' });
+    await run(t, 'ack', 20, { name: 'refund' });
     expect(await countEnded(t)).toContain('jobs-failing 60');
   });
 });
@@ -120,8 +125,8 @@ describe('a second outage, while the deaths of the first are still counted,', ()
   it('is redriven alone if the first affected only a rare job name', async () => {
     const { counts } = await playTwo({}, async (t) => {
       await run(t, 'ack', 100);
-      await run(t, 'nack', 8, 'refund');
-      await run(t, 'ack', 20, 'refund');
+      await run(t, 'nack', 8, { name: 'refund' });
+      await run(t, 'ack', 20, { name: 'refund' });
     });
     expect(counts).toEqual(['jobs-dying 25', 'jobs-failing 25']);
   });
@@ -142,6 +147,69 @@ describe('a second outage, while the deaths of the first are still counted,', ()
     });
     const endedAt = Math.max(...earlier.map((each) => Date.parse(each.endedAt)));
     expect(later.map(({ jobs }) => Date.parse(jobs?.since ?? '') > endedAt)).toEqual([true, true]);
+  });
+});
+
+describe.each([
+  ['in its topic', {}],
+  ['in a dead-letter topic', { deadLetterTo: { topic: 'failed' } }],
+])('an outage after three earlier deaths, with dead letters %s,', (_, settings) => {
+  it.each([
+    ['have another error', { reason: 'Invalid address', successes: 0, deaths: 30 }, 30],
+    [
+      'have another error, and are among the last attempts',
+      { reason: 'Invalid address', successes: 0, deaths: 15 },
+      15,
+    ],
+    ['were followed by a success', { reason: 'Down', successes: 1, deaths: 30 }, 30],
+    ['began the same outage', { reason: 'Down', successes: 0, deaths: 30 }, 33],
+  ])(
+    'selects its own jobs if those deaths %s',
+    async (_title, { reason, successes, deaths }, selected) => {
+      await using t = await JobCalls.start({ maxFailures: 1, ...settings });
+      await run(t, 'ack', 60);
+      await run(t, 'nack', 3, { reason });
+      if (successes > 0) await run(t, 'ack', successes);
+      await pass(t, 3 * HOUR_MS, 30 * MINUTE_MS);
+      await run(t, 'nack', deaths);
+      const expected = [`jobs-failing ${selected}`, `jobs-dying ${selected}`];
+      expect(await countSelected(t, (await list(t)).problems)).toEqual(expected);
+      await recover(t);
+      expect(await countEnded(t)).toEqual(expected);
+    },
+  );
+});
+
+describe('a problem of dying jobs', () => {
+  const start = () => JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
+
+  it('redrives all deaths of a quiet topic in which one job dies every hour', async () => {
+    await using t = await start();
+    for (let hour = 0; hour < 3; hour += 1) {
+      await pass(t, HOUR_MS, 30 * MINUTE_MS);
+      await run(t, 'ack', 3);
+      await run(t, 'nack', 1);
+    }
+    expect(await countSelected(t, (await list(t)).problems)).toEqual(['jobs-dying 3']);
+  });
+
+  it('shows its most common error, even if that is neither the latest nor a majority', async () => {
+    await using t = await start();
+    await run(t, 'nack', 9, { reason: 'Down' });
+    await run(t, 'nack', 6, { reason: 'Refused' });
+    await run(t, 'nack', 5, { reason: 'Invalid address' });
+    expect((await list(t)).problems).toMatchObject([{ error: 'Down' }]);
+  });
+
+  it('keeps its highest count when it ends', async () => {
+    await using t = await start();
+    await run(t, 'nack', 40);
+    await run(t, 'ack', 5);
+    await run(t, 'nack', 60);
+    await recover(t);
+    expect((await list(t)).ended?.problems).toMatchObject([
+      { title: '100 of the last 105 jobs died at the worst point.' },
+    ]);
   });
 });
 
@@ -201,8 +269,8 @@ describe('an ended problem', () => {
 
   it('prints its redrive, but not for a token that may not read the jobs', async () => {
     await using t = await JobCalls.start({ maxFailures: 1 });
-    await run(t, 'nack', 30, "it's");
-    await run(t, 'ack', 20, "it's");
+    await run(t, 'nack', 30, { name: "it's" });
+    await run(t, 'ack', 20, { name: "it's" });
     const [problem] = (await list(t)).ended?.problems ?? [];
     expect(problem?.command).toBe(
       `rrmq dead redrive orders -a 'name=it'\\''s' --since ${problem?.jobs?.since} --until ${problem?.endedAt}`,
@@ -236,7 +304,7 @@ describe.each([
 
   async function play(maxFailures: number) {
     await using t = await JobCalls.start({ maxFailures, backoff, ...settings });
-    await run(t, 'ack', 100, 'mail');
+    await run(t, 'ack', 100, { name: 'mail' });
     await serve(t, 10, true);
     expect((await list(t)).problems).toMatchObject([{ name: 'text', action: 'run-now' }]);
     await serve(t, 8, false);
@@ -311,6 +379,17 @@ describe('the advice for a redrive', () => {
       expect(advice).toMatch(MISSED);
       expect(advice).not.toContain('earlier outages');
     }
+  });
+
+  it('does not mention the leader in a topic that is newer than the leader', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    const messages = Array.from({ length: 60 }, () => ({ body: 1 }));
+    await t.ok('POST', 'topics/orders/messages', { messages });
+    await pass(t, 15_000);
+    await run(t, 'nack', 60);
+    const advice = (await list(t)).problems.map((each) => each.advice).join();
+    expect(advice).toContain('redrive');
+    expect(advice).not.toContain('leader');
   });
 
   it('does not mention the leader if it saw the outage begin', async () => {

@@ -1,8 +1,31 @@
-/** Failures that are less than this far apart belong to one outage. */
-export const QUIET_MS = 30 * 60_000;
+import { FAILED_JOBS_MIN, QUIET_MS, type RecentDeaths } from '@rrmq/queue/internal';
+import { summarizeCause } from '../reasons/reason-groups.ts';
 
 /** A death counts for at most this long. */
 const DEATH_MS = 86_400_000;
+
+interface Failure {
+  readonly at: number;
+  readonly reason: string;
+}
+
+/** Returns whether a failure follows the previous one after a quiet period, and has another cause. */
+export const isUnrelated = (previous: Failure, next: Failure): boolean =>
+  next.at - previous.at >= QUIET_MS &&
+  summarizeCause(previous.reason).pattern !== summarizeCause(next.reason).pattern;
+
+/**
+ * Returns the first counted death of the latest outage. A quiet period alone does not end an outage,
+ * because an hourly job can keep failing, and so can a few of the jobs of a quiet topic.
+ */
+function findFirstDeath({ firstAt, bursts }: RecentDeaths): number {
+  const start = bursts.findLast(({ first, died, followsSuccess }, index) => {
+    const previous = bursts[index - 1];
+    if (previous === undefined) return false;
+    return (followsSuccess && died >= FAILED_JOBS_MIN) || isUnrelated(previous.last, first);
+  });
+  return Math.max(firstAt, start?.first.at ?? firstAt);
+}
 
 /**
  * Remembers when the failures behind each problem began. The counts cover only recent jobs, but a
@@ -13,9 +36,9 @@ export class OutageStarts {
   /** The end of each topic's latest outage that has not returned, by topic number. */
   readonly #recoveries = new Map<number, number>();
 
-  /** Returns the start of a topic's counted deaths, without those of an outage that is over. */
-  dateDeaths(topicNumber: number, firstAt: number): number {
-    return Math.max(firstAt, (this.#recoveries.get(topicNumber) ?? -Infinity) + 1);
+  /** Returns the start of a topic's counted deaths, without those of an earlier outage. */
+  dateDeaths(topicNumber: number, deaths: RecentDeaths): number {
+    return Math.max(findFirstDeath(deaths), (this.#recoveries.get(topicNumber) ?? -Infinity) + 1);
   }
 
   /**

@@ -77,8 +77,10 @@ export class ProblemHistory {
   }
 }
 
-function isMilder({ fields }: Problem, { fields: before }: Problem): boolean {
+function isMilder({ fields, extent }: Problem, known: Problem): boolean {
+  const before = known.fields;
   if (fields.severity !== before.severity) return fields.severity === 'warning';
+  if (extent !== undefined && known.extent !== undefined) return extent < known.extent;
   return (fields.threshold?.value ?? 0) < (before.threshold?.value ?? 0);
 }
 

@@ -44,6 +44,18 @@ export interface Death {
   readonly reason: string;
 }
 
+/** Failures that are less than this far apart belong to one outage. */
+export const QUIET_MS = 30 * 60_000;
+
+/** Deaths that are less than `QUIET_MS` apart. */
+export interface DeathBurst {
+  readonly first: Death;
+  readonly last: Death;
+  readonly died: number;
+  /** Whether a job succeeded between the previous burst and this one. */
+  readonly followsSuccess: boolean;
+}
+
 /** The deaths among the recent jobs of a topic. */
 export interface RecentDeaths {
   readonly jobs: number;
@@ -51,6 +63,8 @@ export interface RecentDeaths {
   readonly firstAt: number;
   /** The latest few deaths, oldest first. An operator may have removed these jobs since. */
   readonly examples: readonly Death[];
+  /** The bursts of the last day, oldest first. They can reach back further than the recent jobs. */
+  readonly bursts: readonly DeathBurst[];
 }
 
 /** The same as in `@rrmq/contract`. */
