@@ -78,6 +78,34 @@ describe('a calls step', () => {
     expect(await t.state(JOB)).toBe('ready');
   });
 
+  it.each([
+    ['their topic', {}],
+    ['a dead-letter topic', { deadLetterTo: { topic: 'failed' } }],
+  ])('lists only its failed children, which are in %s', async (_, settings) => {
+    await using t = await JobCalls.start();
+    await t.ok('PATCH', 'topics/mails', settings);
+    await callMany(t, 3, { settle: true });
+    await t.complete('a', 'mails');
+    await t.fail('mails');
+    expect(await listChildren(t, '&failed=true')).toMatchObject({
+      children: [{ index: 1, id: '2-2', state: 'dead', reason: 'card declined' }],
+      nextCursor: null,
+    });
+  });
+
+  it.each([
+    ['', ['mails', 'orders']],
+    ['topLevel=true', ['orders']],
+    ['name=MAIL', ['mails']],
+  ])('has a durable child, and the flows that match "%s" are %j', async (query, names) => {
+    await using t = await JobCalls.start();
+    await callMany(t, 1);
+    const { token } = (await t.receive('mails')) ?? {};
+    const steps = [{ name: 'approved', kind: 'signal' }];
+    await t.ok('POST', 'topics/mails/steps', { token, steps, ...SUSPEND });
+    expect(await t.get(`flows?${query}`)).toMatchObject({ flows: names.map((name) => ({ name })) });
+  });
+
   it.each<[string, object, string]>([
     ['too many children', { total: CHILDREN_MAX + 1 }, 'invalid-body'],
     ['a missing topic', { total: 1, topic: 'none' }, 'unknown-target'],

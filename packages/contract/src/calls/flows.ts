@@ -262,6 +262,8 @@ export const flowEndpoints = {
     parameters: [
       'flowState',
       'flowKey',
+      'flowName',
+      'topLevel',
       'limit',
       'pageCursor',
       'consistency',

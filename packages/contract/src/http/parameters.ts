@@ -178,6 +178,26 @@ export const v1Parameters = {
     schema: shortText(KEY_BYTES_MAX),
     summary: 'Return only the flows that were published with this key.',
   },
+  flowName: {
+    in: 'query',
+    name: 'name',
+    schema: shortText(SEARCH_BYTES_MAX),
+    summary: 'Return only the flows whose name contains this text, ignoring case.',
+  },
+  topLevel: {
+    in: 'query',
+    name: 'topLevel',
+    schema: trueOrFalse,
+    summary:
+      'If `true`, omit the flow of a durable job that is itself a child of another job or a step of another flow.',
+  },
+  onlyFailed: {
+    in: 'query',
+    name: 'failed',
+    schema: trueOrFalse,
+    summary:
+      'If `true`, return only the children that have failed. A page can then be short or even empty, so keep paging until `nextCursor` is `null`.',
+  },
   afterOrder: {
     in: 'query',
     name: 'afterOrder',

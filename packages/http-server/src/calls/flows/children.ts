@@ -72,7 +72,7 @@ const findCall = (
 
 function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Reply {
   const { flows } = call.node.queue;
-  const { stepName, pageCursor } = query;
+  const { stepName, onlyFailed, pageCursor } = query;
   if (stepName === undefined)
     return invalidParameter(
       'The query parameter "step" is required. Set it to the name of a "calls" step.',
@@ -94,7 +94,13 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
   for (let bytes = 0; index < end && bytes < PAGE_BYTES; index += 1) {
     const child = flows.child(flow, position, index);
     if (child === undefined) continue;
-    const { result, resultDropped } = child;
+    const { state, result, resultDropped } = child;
+    const hasFailed = state === 'dead' || state === 'removed' || resultDropped !== undefined;
+    if (onlyFailed === 'true' && !hasFailed) {
+      // A result that was read counts towards the page's cost, although it is not sent.
+      bytes += result?.length ?? 0;
+      continue;
+    }
     const mayRead = !isHidden(call, child.topic, topics);
     if (!mayRead && result !== undefined) return forbidden('read', child.topic);
     const reason = mayRead ? child.reason : undefined;
