@@ -14,6 +14,7 @@ export type Query = Readonly<
       | 'topic'
       | 'step'
       | 'filter'
+      | 'children'
       | 'only'
       | 'since'
       | 'until'

@@ -48,6 +48,14 @@ const arrange = (problems: Problem[]): string =>
 const { topic: _, ...OF_CLUSTER } = create('c', [1]);
 
 it.each<[string, Problem[], string]>([
+  [
+    'two kinds of fault in the cluster',
+    [
+      { ...OF_CLUSTER, id: 'n', kind: 'node-down' },
+      { ...OF_CLUSTER, id: 'b', kind: 'backup-failing' },
+    ],
+    'n b',
+  ],
   ['one error', [create('x', [1]), create('y', [1], { topic: 'b' }), create('z', [2])], 'xz y'],
   ['two errors', [create('x', [1]), create('y', [2], { error: 'Refused' })], 'xy'],
   ['no topic', [OF_CLUSTER, create('x', [1]), OF_CLUSTER], 'cc x'],

@@ -64,7 +64,8 @@ function LastBackup({ at, problems }: { at: string | null | undefined; problems:
   if (at === undefined) return null;
   const worst = problems?.find(({ kind }) => kind.startsWith('backup-'));
   const tone = worst && toneOf(worst);
-  if (at === null) return <p class={`pill ${tone ?? 'warn'}`}>No backup yet</p>;
+  // A new leader learns of earlier backups only by listing their location, which may be failing.
+  if (at === null) return <p class={`pill ${tone ?? 'warn'}`}>Last backup unknown</p>;
   return (
     <p class={`pill ${tone ?? ''}`} title={formatDateTime(at)}>
       Last backup {formatAge(at)} ago

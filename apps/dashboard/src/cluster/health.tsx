@@ -1,5 +1,6 @@
 import type { V1ReplyOf, WatchedMember } from '@rrmq/contract';
 import type { ClusterProblem, ClusterSample } from '@rrmq/contract/internal';
+import { connection } from '../api.ts';
 import { plural } from '../format.ts';
 import type { Attempt } from '../observations.ts';
 import { toneOf } from '../problems/problem-text.ts';
@@ -33,6 +34,8 @@ export function findTone(problems: KnownProblems): string {
 }
 
 function healthOf(sample: ClusterSample, problems: KnownProblems) {
+  // The nodes may be fine if the browser's own network is down.
+  if (connection.value.isLost) return { tone: 'bad', text: 'No node can be reached.' };
   const { members } = sample;
   const leader = leaderOf(sample);
   const online = members.filter(({ report }) => report !== undefined).length;

@@ -1,6 +1,6 @@
 import type { ClusterSample } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
-import { ApiError, findNode, noteMembers } from '../api.ts';
+import { ApiError, connection, findNode, noteMembers } from '../api.ts';
 import { readEvents } from '../event-stream.ts';
 import { isVisible, pause } from '../polling.ts';
 import { Store, useStore, useAsyncEffect } from '../store.ts';
@@ -46,8 +46,20 @@ export function useWatch(): Watched & { readonly error: unknown } {
     },
     [visible],
   );
-  return { ...useStore(watched), error };
+  const { sample, events } = useStore(watched);
+  const { isLost } = useStore(connection);
+  return { events, error, ...(sample && { sample: isLost ? withoutReports(sample) : sample }) };
 }
+
+/** The last sample says nothing about nodes that can no longer be reached. */
+const withoutReports = (sample: ClusterSample): ClusterSample => ({
+  ...sample,
+  members: sample.members.map(({ report: _report, ...member }) => ({
+    ...member,
+    isLeader: false,
+    problem: 'the dashboard cannot reach this node',
+  })),
+});
 
 function addSample(sample: ClusterSample): void {
   noteMembers(sample.members);

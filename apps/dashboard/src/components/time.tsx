@@ -3,12 +3,10 @@ import { convertTimes, formatClock, formatDay } from '../format.ts';
 interface TimeProps {
   readonly at: string;
   readonly withMs?: boolean;
-  /** Puts the time in UTC in parentheses, so that a sentence does not seem to name two times. */
-  readonly isInText?: boolean;
 }
 
 /** Shows a time in the browser's time zone and in UTC. Today's date is omitted, and so is a time that would appear twice. */
-export function Time({ at, withMs = false, isInText = false }: TimeProps) {
+export function Time({ at, withMs = false }: TimeProps) {
   const date = new Date(at);
   const day = formatDay(date.getTime());
   const utc = date.toISOString();
@@ -23,7 +21,7 @@ export function Time({ at, withMs = false, isInText = false }: TimeProps) {
       {date.getTimezoneOffset() === 0 ? (
         <small class="muted">UTC</small>
       ) : (
-        <small class="muted">{isInText ? `(${utcTime})` : utcTime}</small>
+        <small class="muted">({utcTime})</small>
       )}
     </time>
   );
@@ -34,7 +32,7 @@ export function TextWithTimes({ text }: { text: string }) {
   return (
     <>
       {convertTimes(text, (at) => (
-        <Time at={at} isInText />
+        <Time at={at} />
       ))}
     </>
   );

@@ -1,12 +1,14 @@
 import type { FlowSummary } from '@rrmq/contract';
 import type { FlowPage } from '@rrmq/contract/internal';
 import { curlLine, read } from '../api.ts';
+import { onSubmit, textOf } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { CommandLine, Empty, Problem, Stale } from '../components/notices.tsx';
+import { PageLink } from '../components/page-link.tsx';
 import { plural } from '../format.ts';
 import { Moment } from '../messages/moment.tsx';
 import { usePoll } from '../polling.ts';
-import { type Query, flowHref, flowsHref } from '../route.ts';
+import { type Query, flowHref, flowsHref, go } from '../route.ts';
 import { FlowBar, formatRunTime } from './flow-bar.tsx';
 
 const PAGE_FLOWS = 25;
@@ -22,26 +24,29 @@ const EXAMPLE = JSON.stringify({
 });
 
 /** Loads one page of flows. A response can be short or empty although more flows match, so this follows the cursor. */
-async function fetchFlows({ state, after }: Query, signal: AbortSignal) {
+async function fetchFlows(view: Query, signal: AbortSignal) {
+  const { state, search, children, after } = view;
+  const filter = { state, name: search, topLevel: String(children === undefined) };
   const flows: FlowPage['flows'] = [];
   for (let cursor = after, requests = 1; ; requests++) {
     const page = await read<'listFlows'>('flows', {
-      query: { state, cursor, limit: PAGE_FLOWS - flows.length },
+      query: { ...filter, cursor, limit: PAGE_FLOWS - flows.length },
       signal,
     });
     flows.push(...page.flows);
     if (page.nextCursor === null || flows.length >= PAGE_FLOWS || requests === REQUESTS_MAX)
-      return { ...page, flows, state, after };
+      return { ...page, flows, view };
     cursor = page.nextCursor;
   }
 }
 
-export function FlowsPage({ query: { state, after } }: { query: Query }) {
-  const { value, error } = usePoll(
-    (signal) => fetchFlows({ state, after }, signal),
-    [state, after],
-  );
-  const page = value?.state === state && value?.after === after ? value : undefined;
+export function FlowsPage({ query }: { query: Query }) {
+  const { after, ...filter } = query;
+  const { state, search, children } = filter;
+  const { value, error } = usePoll((signal) => fetchFlows(query, signal), [query]);
+  const page = value?.view === query ? value : undefined;
+  const submit = (form: FormData) =>
+    go(flowsHref({ ...filter, search: textOf(form, 'search').trim() }));
   return (
     <>
       <div class="heading">
@@ -53,19 +58,45 @@ export function FlowsPage({ query: { state, after } }: { query: Query }) {
         <div class="toolbar">
           <nav class="segments" aria-label="Filter by state">
             {[undefined, ...STATES].map((each) => (
-              <a key={each} href={flowsHref({ state: each })} aria-current={each === state}>
+              <a
+                key={each}
+                href={flowsHref({ ...filter, state: each })}
+                aria-current={each === state}
+              >
                 {each ?? 'All'}
               </a>
             ))}
           </nav>
+          <a
+            href={flowsHref({ ...filter, children: children === undefined ? 'shown' : undefined })}
+          >
+            {children === undefined ? 'Show' : 'Hide'} child jobs
+          </a>
+          <form
+            key={search}
+            class="actions"
+            role="search"
+            aria-label="Flows"
+            onSubmit={onSubmit(submit)}
+          >
+            <input
+              name="search"
+              type="search"
+              aria-label="Filter by name"
+              placeholder="Name"
+              defaultValue={search ?? ''}
+            />
+            <button>Filter</button>
+          </form>
         </div>
-        {page && (page.flows.length > 0 ? <FlowTable {...page} /> : <NoFlows {...page} />)}
+        {page &&
+          (page.flows.length > 0 ? <FlowTable {...page} /> : <NoFlows {...page} {...query} />)}
         {page && (page.flows.length > 0 || after !== undefined || page.nextCursor !== null) && (
           <nav class="pager" aria-label="Flow pagination">
             <span class="muted">Showing {plural(page.flows.length, 'flow')}, newest first.</span>
-            {after !== undefined && <a href={flowsHref({ state })}>First page</a>}
+            {after !== undefined && <PageLink href={flowsHref(filter)}>First page</PageLink>}
             {page.nextCursor !== null && (
-              <a href={flowsHref({ state, after: page.nextCursor })}>Next</a>
+              <PageLink href={flowsHref({ ...filter, after: page.nextCursor })}>Next</PageLink>
             )}
           </nav>
         )}
@@ -83,9 +114,10 @@ function Identity({ flow: { durable, key, dedupId } }: { flow: FlowSummary }) {
   );
 }
 
-function NoFlows({ state, after, nextCursor }: Query & FlowPage) {
+function NoFlows({ state, search, after, nextCursor }: Query & FlowPage) {
   if (nextCursor !== null) return <Empty title="No matching flows on this page." />;
   if (after !== undefined) return <Empty title="No more flows." />;
+  if (search !== undefined) return <Empty title="No flows match this name." />;
   if (state !== undefined) return <Empty title={`No ${state} flows.`} />;
   return (
     <Empty title="No flows.">

@@ -3,9 +3,10 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { curlLine, topicPath } from '../api.ts';
 import { DialogButton, editedTextOf, onSubmit, textOf } from '../components/forms.tsx';
 import { CommandLine, Empty, Problem } from '../components/notices.tsx';
+import { PageLink } from '../components/page-link.tsx';
 import { formatCount, plural } from '../format.ts';
 import { changes, noteChange } from '../polling.ts';
-import { type Query, go, messageHref, topicHref } from '../route.ts';
+import { type Query, go, messageHref, searchHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { useStore } from '../store.ts';
 import { countIn } from '../topics/counts.ts';
@@ -61,7 +62,11 @@ function useLivePage({ topic, query }: Props, hasSelection: boolean) {
   return found;
 }
 
-export function MessageList({ topic, query }: Props) {
+export function MessageList({
+  topic,
+  query,
+  deadLetterTopics,
+}: Props & { readonly deadLetterTopics: readonly string[] }) {
   const { name, stats } = topic;
   const [ids, setIds] = useState<readonly string[]>([]);
   const [isSearchEdited, setSearchEdited] = useState(false);
@@ -74,6 +79,8 @@ export function MessageList({ topic, query }: Props) {
   const isProgressKnown = isInPublishOrder && Number(cursor) <= stats.published;
   // The list does not reflect a search that was typed but not submitted, so it is unclear which messages the user means.
   const isAmbiguous = isSearchEdited && ids.length === 0;
+  const hasMovedJobs = query.state === 'dead' && deadLetterTopics.length > 0;
+  const isEmpty = messages.length === 0 && !isSearching && cursor === null && error === undefined;
   return (
     <section class="card flush" aria-label="Jobs">
       <div class="toolbar">
@@ -86,6 +93,7 @@ export function MessageList({ topic, query }: Props) {
         />
       </div>
       <Problem error={error} />
+      {hasMovedJobs && <MovedJobs topic={topic} query={query} holders={deadLetterTopics} />}
       {isSearching && cursor !== null && (
         <div class="toolbar">
           <progress
@@ -116,11 +124,26 @@ export function MessageList({ topic, query }: Props) {
           onChoose={setIds}
         />
       )}
-      {messages.length === 0 && !isSearching && cursor === null && error === undefined && (
-        <NoMessages topic={topic} query={query} />
-      )}
+      {isEmpty && !hasMovedJobs && <NoMessages topic={topic} query={query} />}
       <Pager topic={topic} query={query} found={found} />
     </section>
+  );
+}
+
+/** Points to the dead jobs that are not listed, because they are in a dead-letter topic. */
+function MovedJobs({ topic, query, holders }: Props & { readonly holders: readonly string[] }) {
+  const search = { topic: topic.name, state: 'dead', only: 'jobs', search: query.search };
+  return (
+    <p class="toolbar">
+      <span>
+        Jobs that die here are moved to{' '}
+        <b>
+          <bdi>{holders.join(', ')}</bdi>
+        </b>
+        .
+      </span>
+      <a href={searchHref(search)}>View all dead jobs of this topic</a>
+    </p>
   );
 }
 
@@ -161,10 +184,10 @@ function Pager({ topic, query, found }: Props & { readonly found: Found }) {
         Refresh
       </button>
       {query.after !== undefined && (
-        <a href={topicHref(name, { ...query, after: undefined })}>First page</a>
+        <PageLink href={topicHref(name, { ...query, after: undefined })}>First page</PageLink>
       )}
       {cursor !== null && !isSearching && (
-        <a href={topicHref(name, { ...query, after: cursor })}>Next</a>
+        <PageLink href={topicHref(name, { ...query, after: cursor })}>Next</PageLink>
       )}
     </nav>
   );

@@ -6,6 +6,7 @@ import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { Pairs } from '../components/pairs.tsx';
+import { CancelJobDialog } from '../flows/flow-actions.tsx';
 import { formatBytes, formatCount, formatDuration } from '../format.ts';
 import { OutputView } from '../output/output-view.tsx';
 import { noteChange } from '../polling.ts';
@@ -16,7 +17,7 @@ import { SignalDialog } from '../steps/signal-dialog.tsx';
 import { StepTimeline } from '../steps/step-timeline.tsx';
 import { BodyView, JsonTree } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
-import type { Action } from './bulk-dialog.tsx';
+import { type Action, BulkDialog } from './bulk-dialog.tsx';
 import { ChangeActions } from './change-dialog.tsx';
 import { ChildCounts } from './child-counts.tsx';
 import { type Message, runMsOf, stateOf } from './content.ts';
@@ -133,15 +134,18 @@ function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
 }
 
 function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
-  const { message, isGone } = props;
+  const { message, isGone, parkedFrom } = props;
   const { name } = props.topic;
   const { id, state } = message;
   const onDone = (action: Action): void => {
     if (action === 'delete') go(topicHref(name));
     if (action === 'redrive') props.onRedriven();
   };
+  const flowId = findOwnFlow(props);
+  const isLive = !isGone && state !== 'completed' && state !== 'dead';
   return (
     <PageActions>
+      {parkedFrom !== undefined && !isGone && <RedriveParked {...props} source={parkedFrom} />}
       {may('manage', name) && !isGone && <ChangeActions topic={name} message={message} />}
       {may('publish', name) && !isGone && (
         <DialogButton
@@ -163,8 +167,44 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
           onDone={onDone}
         />
       )}
+      {flowId !== undefined && isLive && may('manage', name) && (
+        <DialogButton
+          label="Cancel job"
+          dialog={(onClose) => <CancelJobDialog flowId={flowId} onClose={onClose} />}
+        />
+      )}
       <button onClick={noteChange}>Refresh</button>
     </PageActions>
+  );
+}
+
+/** Returns the flow that holds the steps of a durable job. The flow of a job with only output has no page. */
+const findOwnFlow = ({ message, steps }: Loaded): string | undefined =>
+  steps?.value?.steps.length ? message.ownFlow : undefined;
+
+function RedriveParked(
+  props: Loaded & { readonly source: string; readonly onRedriven: () => void },
+) {
+  const { message, source, onRedriven } = props;
+  const { originalId: id = message.id } = message;
+  const onDone = (): void => {
+    onRedriven();
+    // A dead-letter topic no longer finds a job that has left it.
+    go(messageHref(source, id));
+  };
+  return (
+    <DialogButton
+      label="Redrive"
+      dialog={(onClose) => (
+        <BulkDialog
+          topic={source}
+          action="redrive"
+          chosen={{ ids: [id], state: 'dead' }}
+          onDone={onDone}
+          onClose={onClose}
+        />
+      )}
+    />
   );
 }
 
@@ -212,7 +252,9 @@ function Progress({ state, progressText }: Message) {
   );
 }
 
-function Fields({ message, topic, isGone, ending }: Loaded) {
+function Fields(loaded: Loaded) {
+  const { message, topic, isGone, ending } = loaded;
+  const ownFlow = isGone ? undefined : findOwnFlow(loaded);
   const goneState = ending?.state === 'completed' ? 'completed' : 'gone';
   const shownState = isGone ? goneState : stateOf(message);
   const { state, key, worker, failures, flow, startedAt, publishedAt, attributes } = message;
@@ -240,6 +282,7 @@ function Fields({ message, topic, isGone, ending }: Loaded) {
         {flow.id} / <Name text={flow.step} />
       </a>
     ),
+    'Own flow': ownFlow && <a href={flowHref(ownFlow)}>{ownFlow}</a>,
     Worker: worker && <Name text={worker} />,
     'Wait time': startedAt && formatDuration(Date.parse(startedAt) - Date.parse(publishedAt)),
     [state === 'leased' ? 'Running for' : 'Run time']:

@@ -29,11 +29,13 @@ const SILENT_FAILURES = {
   rejected: 'Rejected',
 };
 
-function lastFailureOf({ history, waitsFor }: Row): string | undefined {
+function lastFailureOf({ history, waitsFor, origin }: Row): string | undefined {
   const stepError = waitsFor?.findLast(({ error }) => error !== undefined)?.error;
   if (stepError !== undefined) return firstLineOf(stepError);
   const last = history.at(-1);
-  return last && (firstLineOf(last.reason) || SILENT_FAILURES[last.kind]);
+  // The history of a job in a dead-letter topic starts anew.
+  if (last === undefined) return firstLineOf(origin?.reason ?? '') || undefined;
+  return firstLineOf(last.reason) || SILENT_FAILURES[last.kind];
 }
 
 function deathReasonOf(row: Row): string | undefined {

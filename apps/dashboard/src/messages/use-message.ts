@@ -4,7 +4,9 @@ import { freshnessOf, hasCode, messagePath, read, topicPath } from '../api.ts';
 import { readEvents } from '../event-stream.ts';
 import { type Attempt, attempt, fetchDiagnosis } from '../observations.ts';
 import { type Polled, changes, usePoll } from '../polling.ts';
+import { may } from '../session.ts';
 import { type StepList, type StepCache, fetchSteps } from '../steps/job-steps.ts';
+import { fetchDeadLetterTopics } from '../topics/dead-letter-topics.ts';
 import { type Message, fetchMessage, fetchPage, sizeOfBody } from './content.ts';
 
 /** Any client can edit a body, so every poll loads it again, unless it is larger than this. */
@@ -20,6 +22,8 @@ export interface Loaded {
   readonly isGone: boolean;
   /** How a removed message ended, if the node knows. */
   readonly ending?: Ending | undefined;
+  /** The topic in which the job died, if it waits in a dead-letter topic from which that topic can redrive it. */
+  readonly parkedFrom?: string | undefined;
   readonly steps?: Attempt<StepList> | undefined;
   readonly diagnosis?: Diagnosis | undefined;
 }
@@ -103,6 +107,18 @@ async function update(
   };
 }
 
+async function fetchParkedFrom(
+  { message: { state, origin }, topic }: Located,
+  signal: AbortSignal,
+) {
+  if (state !== 'ready' || origin === undefined || origin.copy || origin.topic === topic.name)
+    return undefined;
+  if (!may('manage', origin.topic)) return undefined;
+  const source = await read<'getTopic'>(topicPath(origin.topic), { signal });
+  const holders = await fetchDeadLetterTopics(source, signal);
+  return holders.includes(topic.name) ? source.name : undefined;
+}
+
 async function addDetails(
   { message, topic }: Located,
   cache: StepCache,
@@ -111,11 +127,19 @@ async function addDetails(
   const { id, state, ownFlow } = message;
   const { name, isStale } = topic;
   const needsDiagnosis = !isStale && state !== 'leased' && state !== 'completed';
-  const [steps, diagnosis] = await Promise.all([
+  const [steps, diagnosis, source] = await Promise.all([
     ownFlow === undefined
       ? undefined
       : attempt(fetchSteps({ topic: name, id, state }, cache, isStale, signal)),
     needsDiagnosis ? attempt(fetchDiagnosis(messagePath(name, id), signal)) : undefined,
+    attempt(fetchParkedFrom({ message, topic }, signal)),
   ]);
-  return { message, topic, isGone: false, steps, diagnosis: diagnosis?.value };
+  return {
+    message,
+    topic,
+    isGone: false,
+    steps,
+    diagnosis: diagnosis?.value,
+    parkedFrom: source.value,
+  };
 }

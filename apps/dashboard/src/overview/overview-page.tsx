@@ -14,12 +14,11 @@ import { CreateTopic } from '../topics/topic-actions.tsx';
 import { TopicTable } from '../topics/topic-table.tsx';
 import { workLine } from '../workers/workers-page.tsx';
 import { type CauseCache, type Overview, fetchOverview } from './overview.ts';
-import { RootCauses } from './panels.tsx';
+import { RootCauses, WaitingDeadLetters } from './panels.tsx';
 
 export function OverviewPage() {
   const [cache] = useState<CauseCache>({});
   const { value: overview, error } = usePoll((signal) => fetchOverview(cache, signal), []);
-  const ended = overview?.problems.value?.ended;
   // The dialog lives here, so that a failed poll cannot close it and stop its change.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
   // A node or a schedule can have a problem even if there is no topic.
@@ -33,9 +32,12 @@ export function OverviewPage() {
       {(overview === undefined || isUnused) && <Problem error={error} />}
       {overview?.busiest.isStale && <Stale />}
       {overview && !isUnused && (
-        <ProblemList list={error === undefined ? overview.problems : { error }} />
+        <ProblemList
+          list={error === undefined ? overview.problems : { error }}
+          remark={overview.causes && <WaitingDeadLetters {...overview.causes} />}
+        />
       )}
-      <EndedProblems ended={ended} />
+      <EndedProblems list={overview?.problems.value} />
       {overview &&
         (overview.busiest.total === 0 ? (
           <FirstSteps />

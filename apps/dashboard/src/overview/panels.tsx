@@ -55,6 +55,37 @@ function Panel({ title, state, groups, more, allClear, action }: PanelProps) {
   );
 }
 
+const WAITING_TOPICS_MAX = 3;
+
+/** Points to the dead letters that no problem lists, as after a restart or a day later. */
+export function WaitingDeadLetters({ groups }: Causes) {
+  const topics = [...new Set(groups.map(({ topic }) => topic))];
+  const more = topics.length - WAITING_TOPICS_MAX;
+  if (topics.length === 0) return null;
+  return (
+    <>
+      Dead letters are waiting:{' '}
+      {topics.slice(0, WAITING_TOPICS_MAX).map((topic, index) => {
+        const own = groups.filter((group) => group.topic === topic);
+        const count = own.reduce((sum, group) => sum + group.count, 0);
+        const href = may('read', topic)
+          ? searchHref({ topic, state: 'dead', only: 'jobs' })
+          : topicHref(topic);
+        return (
+          <span key={topic}>
+            {index > 0 && ', '}
+            <a href={href}>
+              {formatCount(count)}
+              {own.some(({ isPartial }) => isPartial) && '+'} in <Name text={topic} />
+            </a>
+          </span>
+        );
+      })}
+      {more > 0 && `, and more in ${plural(more, 'other topic')}`}.
+    </>
+  );
+}
+
 interface Props extends Causes {
   readonly deadTotal: number | undefined;
   readonly onChange: (change: FilterChange) => void;

@@ -1,7 +1,7 @@
 // Counts the jobs behind the entries. A count can scan a million dead letters, so it is repeated
 // only after they have changed. The statistics of a topic show that without a scan.
 import type { TopicBody } from '@rrmq/contract/internal';
-import { useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { call, freshnessOf, hasCode, read, topicPath } from '../api.ts';
 import { changes, isVisible, pauseBetweenPolls } from '../polling.ts';
 import { may } from '../session.ts';
@@ -16,9 +16,12 @@ const CHECK_MS_PER_TOPIC = 1000;
 /** An idle tab waits this many times as long. */
 const IDLE_FACTOR = 4;
 
-/** While dead letters keep changing, counting takes at most a twentieth of the time. */
-const RECOUNT_MS_MIN = 15_000;
+/** A quick count is repeated after every change. The time of a slower one is followed by a pause this many times as long. */
+const QUICK_MS = 250;
 const RECOUNT_FACTOR = 20;
+
+/** A count that has failed is repeated after this time. */
+const RETRY_MS = 15_000;
 
 /** A node examines at most this many jobs for one count. */
 const SCANNED_MAX = 200_000;
@@ -63,18 +66,26 @@ export function sumSelected(
 
 export const isNone = (count: Count | undefined): boolean => count?.count === 0 && count.isComplete;
 
-/** Keeps the work of some topics up to date, each with the dead letters that its filters select. */
+/**
+ * Keeps the work of some topics up to date, each with the dead letters that its filters select.
+ * A change of `trigger` starts the next check early.
+ */
 export function useAffectedWork(
   wanted: ReadonlyMap<string, readonly JobFilter[]>,
+  trigger = '',
 ): ReadonlyMap<string, TopicWork> {
   const [known] = useState(new Map<string, Counted>());
   const [, render] = useState({});
   const visible = useStore(isVisible);
+  // Restarting the effect instead would abort a slow count with every poll.
+  const waker = useRef(new AbortController());
+  useEffect(() => waker.current.abort(), [trigger]);
   useAsyncEffect(
     async (signal) => {
       for (const topic of known.keys()) if (!wanted.has(topic)) known.delete(topic);
       if (!visible) return;
       while (!signal.aborted) {
+        waker.current = new AbortController();
         // One topic at a time, so that a page never starts many scans at once.
         for (const [topic, filters] of wanted) {
           const work = await refresh(topic, filters, known.get(topic), signal);
@@ -83,7 +94,8 @@ export function useAffectedWork(
           render({});
         }
         const checkMs = Math.max(CHECK_MS_MIN, wanted.size * CHECK_MS_PER_TOPIC);
-        await pauseBetweenPolls(checkMs, IDLE_FACTOR * checkMs, signal);
+        const woken = AbortSignal.any([signal, waker.current.signal]);
+        if (!woken.aborted) await pauseBetweenPolls(checkMs, IDLE_FACTOR * checkMs, woken);
       }
     },
     [JSON.stringify([...wanted]), visible, useStore(changes)],
@@ -99,14 +111,13 @@ async function refresh(
 ): Promise<Counted> {
   const change = changes.value;
   const startedMs = performance.now();
-  const findReuseEnd = (): number =>
-    startedMs + Math.max(RECOUNT_MS_MIN, RECOUNT_FACTOR * (performance.now() - startedMs));
   const reusable = before && sumSelected(before, filters) ? before : undefined;
   const isRecent = reusable?.change === change && startedMs < reusable.reuseUntilMs;
   try {
     const source = await fetchSource(name, signal);
     const { stats, version } = source;
     if (reusable && (isRecent || reusable.version === version)) return { ...reusable, stats };
+    const countedFromMs = performance.now();
     const total = await countDead(source, undefined, signal);
     const selected = new Map<string, Count>();
     for (const filter of filters)
@@ -114,13 +125,15 @@ async function refresh(
     // A busy node can cut even a small count short.
     const isFinal =
       total.count >= SCANNED_MAX || [total, ...selected.values()].every((each) => each.isComplete);
-    const counted = { stats, total, selected, change, reuseUntilMs: findReuseEnd() };
+    const reuseUntilMs =
+      startedMs + RECOUNT_FACTOR * (performance.now() - countedFromMs - QUICK_MS);
+    const counted = { stats, total, selected, change, reuseUntilMs };
     return isFinal ? { ...counted, version } : counted;
   } catch (error) {
     if (reusable && isRecent) return reusable;
     const total = hasCode(error, 'unknown-topic') ? NONE : UNKNOWN;
     const selected = new Map(filters.map((filter) => [JSON.stringify(filter), total]));
-    return { total, selected, change, reuseUntilMs: findReuseEnd() };
+    return { total, selected, change, reuseUntilMs: performance.now() + RETRY_MS };
   }
 }
 

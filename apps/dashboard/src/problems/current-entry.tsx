@@ -19,7 +19,7 @@ import {
   rankRedrives,
   toJobsLink,
 } from './problem-actions.tsx';
-import { type Group, type Problem, listRedrives } from './problem-groups.ts';
+import { type Group, type Problem, dropRepeats, listRedrives } from './problem-groups.ts';
 import { formatLimit, isCaveat, isSecondary, mergeAdvice, toneOf } from './problem-text.ts';
 import { type Thresholds, findThresholds } from './threshold-dialog.tsx';
 
@@ -36,6 +36,8 @@ interface EntryDialogs {
 interface Props extends EntryDialogs {
   /** Worst first. */
   readonly problems: Group;
+  /** The problems of the same outage that have ended, latest first. The redrive includes their jobs. */
+  readonly ended: readonly Problem[];
   readonly work: TopicWork | undefined;
 }
 
@@ -56,13 +58,15 @@ function listSteps(problems: Group): Group {
 }
 
 /** Returns the controls that are always visible. The first is the primary one if `hasPrimary` is set. */
-function listControls({ problems, work, onChange, onThresholds, onBackup }: Props, steps: Group) {
+function listControls(props: Props, steps: Group) {
+  const { problems, ended, work, onChange, onThresholds, onBackup } = props;
+  const outage = [...problems, ...ended];
   const [lead] = steps;
   const resumes = listResumes(problems);
-  const redrives = listRedriveButtons(problems, work, onChange);
+  const redrives = listRedriveButtons(outage, work, onChange);
   const runs = listRuns(problems, onChange);
   const { action, jobs: ownFilter } = steps.at(-1) ?? lead;
-  const filter = action === 'redrive' ? rankRedrives(problems, work)[0] : ownFilter;
+  const filter = action === 'redrive' ? rankRedrives(outage, work)[0] : ownFilter;
   const jobs = filter === undefined ? [] : [toJobsLink(filter)];
   const needsBackup = problems.some(({ kind }) => kind === 'backup-failing') && isAdmin();
   const backups: Control[] =
@@ -96,7 +100,7 @@ function listControls({ problems, work, onChange, onThresholds, onBackup }: Prop
 }
 
 export function CurrentEntry(props: Props) {
-  const { problems, work } = props;
+  const { problems, ended, work } = props;
   const [isExpanded, setExpanded] = useState(false);
   const [worst] = problems;
   const [since = worst.since] = problems.map((each) => each.since).toSorted();
@@ -109,6 +113,7 @@ export function CurrentEntry(props: Props) {
   );
   const ordered = [...new Set([findBlocker(problems) ?? worst, ...problems])];
   const lines = ordered.filter((each, index) => index < LINES_MAX || steps.includes(each));
+  const past = dropRepeats(ended, ({ kind, name }) => JSON.stringify([kind, name]));
   const hidden = problems.length - lines.length;
   const more = hidden > 0 ? plural(hidden, 'more problem') : 'details';
   return (
@@ -124,8 +129,12 @@ export function CurrentEntry(props: Props) {
           </time>
         </EntryHeading>
         <ProblemLines
-          problems={isExpanded ? ordered : lines}
-          renderMore={(problem) => isExpanded && <Details problem={problem} />}
+          problems={isExpanded ? [...ordered, ...past] : [...lines, ...past.slice(0, 1)]}
+          renderMore={(problem) =>
+            problem.endedAt === undefined
+              ? isExpanded && <Details problem={problem} />
+              : ` This ended ${formatTimeAgo(problem.endedAt)}.`
+          }
         />
         <p class={needsFix && !isExpanded ? 'advice urgent' : 'advice'}>
           <Advice items={isExpanded ? advice : first} problems={problems} />{' '}
@@ -135,7 +144,7 @@ export function CurrentEntry(props: Props) {
         </p>
       </div>
       <div class={needsFix ? 'next needs-fix' : 'next'}>
-        <Affected problems={problems} lead={steps.at(-1) ?? worst} work={work} />
+        <Affected problems={[...problems, ...ended]} lead={steps.at(-1) ?? worst} work={work} />
         {primary && <ControlView control={primary} isPrimary />}
         <div class="links">
           <Controls controls={isExpanded ? [...secondary, ...further] : secondary} />

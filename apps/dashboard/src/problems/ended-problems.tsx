@@ -22,6 +22,7 @@ import {
   type Problem,
   dropRepeats,
   groupByOutage,
+  isContinued,
   listRedrives,
   listRedrivesByTopic,
 } from './problem-groups.ts';
@@ -38,12 +39,12 @@ const RELOAD_MS = 60_000;
 const OUTAGES_AT_FIRST = 3;
 const LINES_AT_FIRST = 3;
 
-type Ended = V1ReplyOf<'listProblems'>['ended'];
+type ProblemList = V1ReplyOf<'listProblems'>;
 
 const toKey = ({ id, endedAt }: Problem): string => `${id} ${endedAt}`;
 
 /** Adds the problems that do not fit in a poll, because any of them can have dead letters left. */
-function useAllEnded(topic: string | undefined, ended: Ended): Problem[] {
+function useAllEnded(topic: string | undefined, ended: ProblemList['ended']): Problem[] {
   const [all, setAll] = useState<Problem[]>([]);
   const { problems = [], total = 0 } = ended ?? {};
   const isCut = total > problems.length;
@@ -62,11 +63,14 @@ function useAllEnded(topic: string | undefined, ended: Ended): Problem[] {
   return isCut ? dropRepeats([...problems, ...all], toKey).slice(0, total) : problems;
 }
 
-export function EndedProblems({ topic, ended }: { topic?: string; ended: Ended }) {
+export function EndedProblems({ topic, list }: { topic?: string; list: ProblemList | undefined }) {
+  const { problems: current = [], ended } = list ?? {};
   // The dialog outlives the list, so that a failed poll cannot close it and stop its redrive.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
   const [showsAll, setShowsAll] = useState(false);
-  const outages = groupByOutage(useAllEnded(topic, ended));
+  const outages = groupByOutage(
+    useAllEnded(topic, ended).filter((each) => !isContinued(each, current)),
+  );
   const withRedrives = outages.filter((outage) => listRedrives(outage).length > 0);
   const work = useAffectedWork(listRedrivesByTopic(withRedrives));
   const workOf = (outage: Group) => work.get(outage[0].topic ?? '');
@@ -81,7 +85,7 @@ export function EndedProblems({ topic, ended }: { topic?: string; ended: Ended }
   const more = sorted.slice(shown.length).flat().length + hiddenLines.length;
   return (
     <>
-      {ended && ended.total > 0 && (
+      {ended && outages.length > 0 && (
         <section class="card flush panel problems" aria-labelledby="ended">
           <header>
             <h2>
@@ -89,7 +93,7 @@ export function EndedProblems({ topic, ended }: { topic?: string; ended: Ended }
               <Unfinished states={unfinished.map((outage) => findState(outage, workOf(outage)))} />
             </h2>
             <span class="muted">
-              Recorded since <Time at={ended.completeSince} isInText />
+              Recorded since <Time at={ended.completeSince} />
             </span>
           </header>
           <ul>

@@ -1,5 +1,6 @@
 // Shows the leader's list of what is wrong now, with one entry for each topic and one for the cluster.
 import type { V1ReplyOf } from '@rrmq/contract';
+import type { ComponentChildren } from 'preact';
 import { useId, useState } from 'preact/hooks';
 import { BackupDialog } from '../components/backup-dialog.tsx';
 import { messageOf } from '../components/notices.tsx';
@@ -9,7 +10,14 @@ import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
 import { useAffectedWork } from './affected-work.ts';
 import { CurrentEntry } from './current-entry.tsx';
 import { addTopicTotal } from './problem-actions.tsx';
-import { type Problem, groupByOutage, listRedrivesByTopic } from './problem-groups.ts';
+import {
+  type Group,
+  type Problem,
+  groupByOutage,
+  isContinued,
+  listRedrivesByTopic,
+  toScope,
+} from './problem-groups.ts';
 import { type Thresholds, ThresholdDialog } from './threshold-dialog.tsx';
 
 /** More entries would push the rest of the page out of sight. */
@@ -18,6 +26,8 @@ const ENTRIES_AT_FIRST = 8;
 interface Props {
   readonly list: Attempt<V1ReplyOf<'listProblems'>>;
   readonly isHiddenIfEmpty?: boolean;
+  /** Follows the statement that there are no problems. */
+  readonly remark?: ComponentChildren;
 }
 
 /** Relates the number of problems to the entries, as in `6 problems in 3 topics`. */
@@ -32,17 +42,23 @@ function describeExtent(problems: readonly Problem[], total: number): string {
   return `${plural(total, 'problem')} in ${places.join(' and ')}`;
 }
 
-export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false }: Props) {
+export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false, remark }: Props) {
   const id = useId();
   const [showsAll, setShowsAll] = useState(false);
   // The dialogs live here, because their actions remove the entry that opened them.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
   const [thresholds, setThresholds] = useState<Thresholds | undefined>(undefined);
   const [isBackupOpen, setBackupOpen] = useState(false);
-  const { problems = [], total = 0 } = value ?? {};
+  const { problems = [], total = 0, ended } = value ?? {};
   const entries = groupByOutage(problems).slice(0, showsAll ? Infinity : ENTRIES_AT_FIRST);
   const more = problems.length - entries.flat().length;
-  const work = useAffectedWork(listRedrivesByTopic(entries));
+  const listEnded = (entry: Group): Problem[] =>
+    ended?.problems.filter((each) => isContinued(each, entry)) ?? [];
+  const work = useAffectedWork(
+    listRedrivesByTopic(entries.map((entry): Group => [...entry, ...listEnded(entry)])),
+    // A count must follow the sentence beside it.
+    problems.flatMap(({ action, title }) => (action === 'redrive' ? [title] : [])).join(),
+  );
   return (
     <>
       {(!isHiddenIfEmpty || total > 0 || error !== undefined) && (
@@ -54,13 +70,14 @@ export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false }:
           {error !== undefined && (
             <p class="banner bad">Problems cannot be listed. {messageOf(error)}</p>
           )}
-          {value?.total === 0 && <p class="all-clear">No problems.</p>}
+          {value?.total === 0 && <p class="all-clear">No problems. {remark}</p>}
           {total > 0 && (
             <ul>
               {entries.map((entry) => (
                 <CurrentEntry
-                  key={entry[0].topic ?? ''}
+                  key={toScope(entry[0])}
                   problems={entry}
+                  ended={listEnded(entry)}
                   work={work.get(entry[0].topic ?? '')}
                   onChange={setChange}
                   onThresholds={setThresholds}

@@ -3,6 +3,7 @@ import { read } from '../api.ts';
 import { DialogButton } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { PageLink } from '../components/page-link.tsx';
 import { plural } from '../format.ts';
 import { Moment } from '../messages/moment.tsx';
 import { usePoll } from '../polling.ts';
@@ -66,9 +67,13 @@ export function SchedulesPage({ query: { topic, filter, after } }: { query: Quer
           <Table {...page} />
           <nav class="pager" aria-label="Schedule pagination">
             <span class="muted">Showing {plural(page.schedules.length, 'schedule')}.</span>
-            {after !== undefined && <a href={schedulesHref({ topic, filter })}>First page</a>}
+            {after !== undefined && (
+              <PageLink href={schedulesHref({ topic, filter })}>First page</PageLink>
+            )}
             {page.nextCursor !== null && (
-              <a href={schedulesHref({ topic, filter, after: page.nextCursor })}>Next</a>
+              <PageLink href={schedulesHref({ topic, filter, after: page.nextCursor })}>
+                Next
+              </PageLink>
             )}
           </nav>
         </div>

@@ -7,6 +7,7 @@ import { Moment } from '../messages/moment.tsx';
 import { Reason } from '../messages/reason.tsx';
 import { messageHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
+import { FailedChildren } from './failed-children.tsx';
 import type { Job, JobStep } from './job-steps.ts';
 import { StepResult } from './step-result.tsx';
 
@@ -31,6 +32,9 @@ export function StepDetails({ job, step, isOver, onSignal }: Props) {
     <div class="outcome">
       {step.difference && <Difference difference={step.difference} />}
       {step.children && <FanOut counts={step.children} />}
+      {step.children && step.children.failed > 0 && (
+        <FailedChildren job={job} step={step.name} failed={step.children.failed} />
+      )}
       {step.child && <Child {...step.child} />}
       {attempts.map((attempt, index) => (
         <Attempt
@@ -80,9 +84,9 @@ function Attempt(attempt: StepAttempt & { readonly isSignal: boolean }) {
 }
 
 function FanOut({ counts }: { readonly counts: NonNullable<JobStep['children']> }) {
-  const { topic, failed } = counts;
+  const { topic } = counts;
   const name = <Name text={topic} />;
-  const href = topicHref(topic, failed > 0 ? { state: 'dead' } : {});
+  const href = topicHref(topic);
   return (
     <>
       <p class="muted">Child jobs in {may('read', topic) ? <a href={href}>{name}</a> : name}</p>

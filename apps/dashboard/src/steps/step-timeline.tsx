@@ -1,6 +1,7 @@
 import { findStepStart, hasForeignSteps, resolveStepPhase } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { Name } from '../components/name.tsx';
+import { groupBy } from '../flows/flow.ts';
 import { formatCount, formatDateTime, formatDuration, plural } from '../format.ts';
 import { may } from '../session.ts';
 import type { Job, JobStep, StepList } from './job-steps.ts';
@@ -37,6 +38,43 @@ function omitSimilar(steps: readonly JobStep[]): JobStep[] {
   return steps.toReversed().filter(isRecent).toReversed();
 }
 
+const AWAITED_SIGNALS_MAX = 3;
+
+interface SummaryProps extends Pick<StepList, 'steps'> {
+  readonly isOver: boolean;
+  readonly onSignal: ((wait: JobStep) => void) | undefined;
+}
+
+/** Heads a long timeline with its totals, and with the signals that the job is waiting for. */
+function Summary({ steps, isOver, onSignal }: SummaryProps) {
+  const awaited = steps.filter(
+    (step) => !isOver && step.kind === 'signal' && resolveStepPhase(step) === 'pending',
+  );
+  return (
+    <>
+      <p class="toolbar">
+        {[...groupBy(steps, (step) => resolveStepPhase(step))].map(([phase, { length }]) => (
+          <span key={phase} class={`pill ${PHASES[phase][1]}`}>
+            {formatCount(length)} {PHASES[phase][0]}
+          </span>
+        ))}
+      </p>
+      {awaited.slice(0, AWAITED_SIGNALS_MAX).map((wait) => (
+        <p key={wait.name} class="toolbar">
+          <span>
+            The job is waiting for the signal{' '}
+            <b>
+              <Name text={wait.name} />
+            </b>
+            .
+          </span>
+          {onSignal && <button onClick={() => onSignal(wait)}>Send this signal</button>}
+        </p>
+      ))}
+    </>
+  );
+}
+
 interface Props extends StepList {
   readonly job: Job;
   /** When the job completed or failed. */
@@ -69,6 +107,13 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
             {plural(steps.length, 'step')} in {formatDuration(totalMs)}
           </span>
         </header>
+        {steps.length > SIMILAR_STEPS_MAX && (
+          <Summary
+            steps={steps}
+            isOver={isOver}
+            onSignal={may('publish', job.topic) ? setSignal : undefined}
+          />
+        )}
         {unreadSignals.length > 0 && (
           <p class="toolbar">
             Unread signals:{' '}

@@ -34,17 +34,23 @@ export function PausedKeys({ name, paused: { keyCount, keys = [] } }: TopicBody)
     return `Key “${key}” resumed.`;
   };
   return (
-    <details class="banner warn" aria-label="Paused keys" open={keys.length <= OPEN_KEYS_MAX}>
+    <details
+      class="banner warn paused-keys"
+      aria-label="Paused keys"
+      open={keys.length <= OPEN_KEYS_MAX}
+    >
       <summary>This topic has {plural(keyCount, 'paused key')}.</summary>
       <ul>
         {keys.map(({ key, since, until }) => (
           <li key={key}>
-            <a href={topicHref(name, { search: key, in: 'key' })}>
-              <Name text={key} />
-            </a>{' '}
-            {until === undefined
-              ? `has been paused for ${formatAge(since)}.`
-              : `was paused by a handler, and resumes in ${formatAge(until)}.`}{' '}
+            <span>
+              <a href={topicHref(name, { search: key, in: 'key' })}>
+                <Name text={key} />
+              </a>{' '}
+              {until === undefined
+                ? `has been paused for ${formatAge(since)}.`
+                : `was paused by a handler, and resumes in ${formatAge(until)}.`}
+            </span>
             {may('manage', name) && (
               <button onClick={() => act(() => resume(key))}>Resume key</button>
             )}

@@ -22,6 +22,7 @@ import { type Query, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
 import { TopicWorkers } from '../workers/workers-page.tsx';
 import { countIn } from './counts.ts';
+import { listDeadLetterTopics } from './dead-letter-topics.ts';
 import { Features } from './features.tsx';
 import { Limits } from './limits.tsx';
 import { LastMove, fetchLastMove } from './moves.tsx';
@@ -83,7 +84,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
           )}
           <Ongoing {...topic} />
           {topic.move && <LastMove topic={topic.name} task={topic.move} />}
-          <EndedProblems topic={name} ended={topic.problems?.value?.ended} />
+          <EndedProblems topic={name} list={topic.problems?.value} />
           <section class="card flush" aria-label="Statistics">
             <Stats {...topic.stats} />
             {topic.workers && <TopicWorkers {...topic.workers} />}
@@ -92,7 +93,11 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
             <Charts history={topic.history} isCompact />
           )}
           {may('read', name) ? (
-            <MessageList topic={topic} query={query} />
+            <MessageList
+              topic={topic}
+              query={query}
+              deadLetterTopics={listDeadLetterTopics(topic, topic.subscriptions.sources)}
+            />
           ) : (
             <p class="muted">Viewing jobs requires a token with the read scope for this topic.</p>
           )}

@@ -1,6 +1,7 @@
 import type { TopicPage } from '@rrmq/contract/internal';
 import { curlLine, read } from '../api.ts';
 import { CommandLine, Empty, Problem, Stale, messageOf } from '../components/notices.tsx';
+import { PageLink } from '../components/page-link.tsx';
 import { formatCount, plural } from '../format.ts';
 import { fetchProblems } from '../observations.ts';
 import { usePoll } from '../polling.ts';
@@ -143,11 +144,13 @@ function Pager({ page, query }: { page: TopicPage; query: Query }) {
         {plural(total, 'topic')}. Rates are averages over the last minute.
       </span>
       {first > 0 && (
-        <a href={topicsHref({ ...query, after: before === 0 ? undefined : String(before) })}>
+        <PageLink href={topicsHref({ ...query, after: before === 0 ? undefined : String(before) })}>
           Previous
-        </a>
+        </PageLink>
       )}
-      {nextCursor !== null && <a href={topicsHref({ ...query, after: nextCursor })}>Next</a>}
+      {nextCursor !== null && (
+        <PageLink href={topicsHref({ ...query, after: nextCursor })}>Next</PageLink>
+      )}
     </nav>
   );
 }

@@ -239,6 +239,65 @@ withBrowser('The entries of problems in a browser', () => {
     expect(await entry.innerText()).not.toMatch(/other dead|leader/);
   });
 
+  it('leaves older, unrelated dead letters out of the redrive of an outage', async () => {
+    await using t = await start();
+    await t.client.topics.create('payments');
+    await t.run('payments', 60);
+    await t.run('payments', 3, 'The address is invalid');
+    await t.pass(180);
+    await t.run('payments', 30, ERROR);
+    await t.pass(1);
+    await using tab = await t.open();
+    await listEntries(tab).getByText('30 dead letters').waitFor();
+    await tab.sees('3 other dead letters');
+    await tab.press('Redrive jobs');
+    await tab.confirm('Redrive 30 jobs');
+    await tab.sees('Redrove 30 jobs');
+    expect((await t.client.topics.get('payments')).stats).toMatchObject({ ready: 30, dead: 3 });
+  });
+
+  it('shows an outage once while its deaths are still a problem, with a count that keeps up', async () => {
+    await using t = await start();
+    await t.client.topics.create('payments');
+    await t.run('payments', 110, ERROR);
+    await t.pass(1);
+    await using tab = await t.open();
+    await listEntries(tab).getByText('110 dead letters').waitFor();
+    const readClock = () => tab.page.evaluate<number>('performance.now()');
+    await tab.page.mouse.move(1, 1);
+    await t.run('payments', 120, ERROR);
+    await t.pass(1);
+    await tab.sees('230 of the last 230 jobs died');
+    const startedMs = await readClock();
+    await listEntries(tab).getByText('230 dead letters').waitFor();
+    expect((await readClock()) - startedMs).toBeLessThan(8000);
+
+    await t.run('payments', 20);
+    await t.pass(1);
+    await listEntries(tab).getByText('This ended').waitFor();
+    expect(await tab.page.getByRole('button', { name: 'Redrive jobs' }).count()).toBe(1);
+    expect(await listEntries(tab, RESOLVED).count()).toBe(0);
+    expect(await tab.accessibilityIssues()).toEqual([]);
+  });
+
+  it('points to waiting dead letters after a restart, and says when no node is left', async () => {
+    using folder = new TempFolder();
+    {
+      await using before = await start({ dataDir: folder.path });
+      await before.client.topics.create('payments');
+      await before.run('payments', 25, ERROR);
+    }
+    await using t = await start({ dataDir: folder.path });
+    await using tab = await t.open();
+    await tab.sees('No problems. Dead letters are waiting: 25 in payments.');
+    expect(await tab.accessibilityIssues()).toEqual([]);
+    await tab.follow('Cluster');
+    await tab.sees('1 of 1 node online');
+    await t[Symbol.asyncDispose]();
+    await tab.sees('No node can be reached.');
+    expect(await tab.page.locator('main').innerText()).not.toMatch(/online/i);
+  });
+
   it('wraps a long topic name in the heading of its entry', async () => {
     await using t = await start();
     const topic = 'w'.repeat(80);

@@ -212,7 +212,7 @@ withBrowser('An outage in a browser', () => {
       expect.stringContaining('Automatic backups are failing.'),
     ]);
     expect(await tab.page.locator('main .good').count()).toBe(0);
-    await tab.page.locator('.pill.bad', { hasText: 'No backup yet' }).waitFor();
+    await tab.page.locator('.pill.bad', { hasText: 'Last backup unknown' }).waitFor();
     await checkView(tab, 'cluster');
     const [file] = await Promise.all([
       tab.page.waitForEvent('download'),
