@@ -25,8 +25,7 @@ async function run(
   t: JobCalls,
   outcome: 'ack' | 'nack',
   count: number,
-  name = 'charge',
-  reason = 'Down',
+  { name = 'charge', reason = 'Down' } = {},
 ) {
   const messages = Array.from({ length: count }, () => ({ body: 1, attributes: { name } }));
   await t.ok('POST', 'topics/orders/messages', { messages });
@@ -94,10 +93,10 @@ describe.each([
 
   it('covers every job name that the outage has reached', async () => {
     await using t = await start();
-    await run(t, 'nack', 30, 'charge');
-    await run(t, 'nack', 30, 'refund');
-    await run(t, 'ack', 20, 'charge');
-    await run(t, 'ack', 20, 'refund');
+    await run(t, 'nack', 30, { name: 'charge' });
+    await run(t, 'nack', 30, { name: 'refund' });
+    await run(t, 'ack', 20, { name: 'charge' });
+    await run(t, 'ack', 20, { name: 'refund' });
     expect(await countEnded(t)).toContain('jobs-failing 60');
   });
 });
@@ -126,8 +125,8 @@ describe('a second outage, while the deaths of the first are still counted,', ()
   it('is redriven alone if the first affected only a rare job name', async () => {
     const { counts } = await playTwo({}, async (t) => {
       await run(t, 'ack', 100);
-      await run(t, 'nack', 8, 'refund');
-      await run(t, 'ack', 20, 'refund');
+      await run(t, 'nack', 8, { name: 'refund' });
+      await run(t, 'ack', 20, { name: 'refund' });
     });
     expect(counts).toEqual(['jobs-dying 25', 'jobs-failing 25']);
   });
@@ -156,28 +155,35 @@ describe.each([
   ['in a dead-letter topic', { deadLetterTo: { topic: 'failed' } }],
 ])('an outage after three earlier deaths, with dead letters %s,', (_, settings) => {
   it.each([
-    ['have another error', 'Invalid address', 0, 30, 30],
-    ['have another error, and are among the last attempts', 'Invalid address', 0, 15, 15],
-    ['were followed by a success', 'Down', 1, 30, 30],
-    ['began the same outage', 'Down', 0, 30, 33],
-  ])('selects its own jobs if those deaths %s', async (_, reason, successes, deaths, selected) => {
-    await using t = await JobCalls.start({ maxFailures: 1, ...settings });
-    await run(t, 'ack', 60);
-    await run(t, 'nack', 3, 'charge', reason);
-    if (successes > 0) await run(t, 'ack', successes);
-    await pass(t, 3 * HOUR_MS, 30 * MINUTE_MS);
-    await run(t, 'nack', deaths);
-    const expected = [`jobs-failing ${selected}`, `jobs-dying ${selected}`];
-    expect(await countSelected(t, (await list(t)).problems)).toEqual(expected);
-    await recover(t);
-    expect(await countEnded(t)).toEqual(expected);
-  });
+    ['have another error', { reason: 'Invalid address', successes: 0, deaths: 30 }, 30],
+    [
+      'have another error, and are among the last attempts',
+      { reason: 'Invalid address', successes: 0, deaths: 15 },
+      15,
+    ],
+    ['were followed by a success', { reason: 'Down', successes: 1, deaths: 30 }, 30],
+    ['began the same outage', { reason: 'Down', successes: 0, deaths: 30 }, 33],
+  ])(
+    'selects its own jobs if those deaths %s',
+    async (_title, { reason, successes, deaths }, selected) => {
+      await using t = await JobCalls.start({ maxFailures: 1, ...settings });
+      await run(t, 'ack', 60);
+      await run(t, 'nack', 3, { reason });
+      if (successes > 0) await run(t, 'ack', successes);
+      await pass(t, 3 * HOUR_MS, 30 * MINUTE_MS);
+      await run(t, 'nack', deaths);
+      const expected = [`jobs-failing ${selected}`, `jobs-dying ${selected}`];
+      expect(await countSelected(t, (await list(t)).problems)).toEqual(expected);
+      await recover(t);
+      expect(await countEnded(t)).toEqual(expected);
+    },
+  );
 });
 
 describe('an outage that follows a listed problem with another error', () => {
   it.each([40, 180])('selects only its own jobs after %i minutes', async (minutes) => {
     await using t = await JobCalls.start({ maxFailures: 1 });
-    await run(t, 'nack', 20, 'charge', 'Invalid address');
+    await run(t, 'nack', 20, { reason: 'Invalid address' });
     await pass(t, minutes * MINUTE_MS, 10 * MINUTE_MS);
     await run(t, 'nack', 1);
     await run(t, 'nack', 29);
@@ -191,7 +197,7 @@ describe('an outage that follows a listed problem with another error', () => {
     await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
     await run(t, 'nack', 30);
     await pass(t, HOUR_MS, 10 * MINUTE_MS);
-    await run(t, 'nack', 1, 'charge', 'Invalid address');
+    await run(t, 'nack', 1, { reason: 'Invalid address' });
     expect(await countSelected(t, (await list(t)).problems)).toEqual(['jobs-dying 31']);
   });
 });
@@ -211,9 +217,9 @@ describe('a problem of dying jobs', () => {
 
   it('shows its most common error, even if that is neither the latest nor a majority', async () => {
     await using t = await start();
-    await run(t, 'nack', 9, 'charge', 'Down');
-    await run(t, 'nack', 6, 'charge', 'Refused');
-    await run(t, 'nack', 5, 'charge', 'Invalid address');
+    await run(t, 'nack', 9, { reason: 'Down' });
+    await run(t, 'nack', 6, { reason: 'Refused' });
+    await run(t, 'nack', 5, { reason: 'Invalid address' });
     expect((await list(t)).problems).toMatchObject([{ error: 'Down' }]);
   });
 
@@ -285,8 +291,8 @@ describe('an ended problem', () => {
 
   it('prints its redrive, but not for a token that may not read the jobs', async () => {
     await using t = await JobCalls.start({ maxFailures: 1 });
-    await run(t, 'nack', 30, "it's");
-    await run(t, 'ack', 20, "it's");
+    await run(t, 'nack', 30, { name: "it's" });
+    await run(t, 'ack', 20, { name: "it's" });
     const [problem] = (await list(t)).ended?.problems ?? [];
     expect(problem?.command).toBe(
       `rrmq dead redrive orders -a 'name=it'\\''s' --since ${problem?.jobs?.since} --until ${problem?.endedAt}`,
@@ -320,7 +326,7 @@ describe.each([
 
   async function play(maxFailures: number) {
     await using t = await JobCalls.start({ maxFailures, backoff, ...settings });
-    await run(t, 'ack', 100, 'mail');
+    await run(t, 'ack', 100, { name: 'mail' });
     await serve(t, 10, true);
     expect((await list(t)).problems).toMatchObject([{ name: 'text', action: 'run-now' }]);
     await serve(t, 8, false);

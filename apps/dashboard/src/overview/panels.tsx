@@ -64,7 +64,7 @@ export function WaitingDeadLetters({ groups }: Causes) {
   if (topics.length === 0) return null;
   return (
     <>
-      Dead letters are waiting in{' '}
+      Dead letters are waiting:{' '}
       {topics.slice(0, WAITING_TOPICS_MAX).map((topic, index) => {
         const own = groups.filter((group) => group.topic === topic);
         const count = own.reduce((sum, group) => sum + group.count, 0);
@@ -75,14 +75,13 @@ export function WaitingDeadLetters({ groups }: Causes) {
           <span key={topic}>
             {index > 0 && ', '}
             <a href={href}>
-              <Name text={topic} />
-            </a>{' '}
-            ({formatCount(count)}
-            {own.some(({ isPartial }) => isPartial) && '+'})
+              {formatCount(count)}
+              {own.some(({ isPartial }) => isPartial) && '+'} in <Name text={topic} />
+            </a>
           </span>
         );
       })}
-      {more > 0 && ` and ${plural(more, 'more topic')}`}.
+      {more > 0 && `, and more in ${plural(more, 'other topic')}`}.
     </>
   );
 }

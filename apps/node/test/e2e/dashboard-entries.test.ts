@@ -289,7 +289,7 @@ withBrowser('The entries of problems in a browser', () => {
     }
     await using t = await start({ dataDir: folder.path });
     await using tab = await t.open();
-    await tab.sees('No problems. Dead letters are waiting in payments (25).');
+    await tab.sees('No problems. Dead letters are waiting: 25 in payments.');
     expect(await tab.accessibilityIssues()).toEqual([]);
     await tab.follow('Cluster');
     await tab.sees('1 of 1 node online');
