@@ -133,13 +133,11 @@ export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dea
         groups={groups}
         more={
           topics > 0 && (
-            <span>
-              <a href={topicsHref({ filter: 'dead', sort: 'dead' })}>
-                {deadTotal !== undefined && `${formatCount(deadTotal)} in `}
-                {plural(topics, 'topic')}
-              </a>
+            <a href={topicsHref({ filter: 'dead', sort: 'dead' })}>
+              {deadTotal !== undefined && `${formatCount(deadTotal)} in `}
+              {plural(topics, 'topic')}
               {moved > 0 && ` and ${formatCount(moved)} in dead-letter topics`}
-            </span>
+            </a>
           )
         }
         allClear={
