@@ -4,6 +4,7 @@ import {
   type BatchHandler,
   type BatchOptions,
   type Delivery,
+  Reject,
   type RrmqClient,
   Snooze,
   type Topic,
@@ -258,6 +259,51 @@ describe('in a batch of a key whose concurrency is 1', () => {
     const { batches } = record(client.topic<string>('jobs', { schema }));
     await idle();
     expect([batches, (await readStats()).dead]).toEqual([['a1 a3', 'a4! a5'], 1]);
+  });
+
+  it.each(['rejected', 'canceled'])(
+    'the jobs behind a failed validation still run if its job is %s',
+    async (fate) => {
+      await createTopic('');
+      const [, second = ''] = await publish(FOUR);
+      const validate = (value: unknown) => {
+        if (value === 'a2') throw fate === 'rejected' ? new Reject('No.') : new Error('No.');
+        return { value: String(value) };
+      };
+      const schema = { '~standard': { version: 1, vendor: 'test', validate } } as const;
+      const topic = client.topic<string>('jobs', { schema });
+      let isLost = false;
+      const handler = async (): Promise<void> => {
+        if (fate !== 'canceled') return;
+        await topic.cancel(second);
+        await until('the worker has noticed', () => isLost);
+      };
+      const { batches } = record(topic, handler, { onError: () => void (isLost = true) });
+      await idle();
+      expect(batches).toEqual(['a1', 'a3 a4']);
+    },
+  );
+
+  it.each([
+    ['timeout', false],
+    ['timeout', true],
+    ['stop', false],
+  ])('an ack after a %s cannot overtake a job, with lateAcks: %s', async (cause, lateAcks) => {
+    const topic = await createTopic(FOUR, { lateAcks, backoff: { initialMs: 1000 } });
+    let ack: Promise<unknown> | undefined;
+    const handler = async ([, , third]: Jobs): Promise<void> => {
+      await once(third?.signal as AbortSignal, 'abort');
+      if (lateAcks) await until('all are released', async () => (await readStats()).leased === 0);
+      ack = third?.ack().catch((error: unknown) => error);
+    };
+    const first = record(topic, handler, { jobTimeoutMs: HOUR_MS / 60 });
+    await until('the batch has started', () => first.batches.length === 1);
+    const stopped = first.consumer.stop(cause === 'stop' ? { timeoutMs: 0 } : {});
+    if (cause === 'timeout') await queue.advance(HOUR_MS / 60);
+    await until('the handler has acked', () => ack !== undefined);
+    await stopped;
+    expect(await ack).toMatchObject({ code: 'lease-lost' });
+    expect((await readStats()).acked).toBe(0);
   });
 
   it('the outcomes of a worker whose leases have expired do not overtake the next run', async () => {

@@ -4,6 +4,7 @@
  * once a job must run again, all later ones are released.
  */
 import { hasCode } from '../../common/error.ts';
+import { lostError } from '../../handlers/settle-errors.ts';
 import { isRisky } from '../../handlers/settlements.ts';
 import {
   type Batch,
@@ -34,6 +35,10 @@ export class OrderedBatch<Body> implements SettlementOrder {
   readonly #records: Batch<Body>;
   readonly #leases: ConsumerLeases;
   readonly #held = new Map<JobRecord, PendingOutcome>();
+  /** The jobs that must run again, whatever the handler does with them. */
+  readonly #released = new Set<JobRecord>();
+  /** The position from which the handler got no jobs. */
+  #startableEnd = Infinity;
   /** The position of the first job whose outcome has not been sent. */
   #next = 0;
   /** Number of outcomes that the cluster has yet to confirm. */
@@ -57,12 +62,15 @@ export class OrderedBatch<Body> implements SettlementOrder {
   listStartable(): JobRecord<Body>[] {
     const mayStart = (record: JobRecord): boolean => isLeased(record) && !this.#held.has(record);
     const end = this.#records.findIndex((record) => !mayStart(record) && !isGone(record));
-    return this.#records.slice(0, end < 0 ? undefined : end).filter(mayStart);
+    if (end >= 0) this.#startableEnd = end;
+    return this.#records.slice(0, this.#startableEnd).filter(mayStart);
   }
 
   /** Resolves at once if the settlement must wait, because the handler may settle the earlier jobs next. */
   settle(record: JobRecord, item: SettleItem, onConfirmed?: () => void): Promise<void> {
     if (item.kind === 'extend' || record.wasCanceled) return this.#leases.settle(item, record);
+    // An ack could overtake the job's release, and complete it before the earlier jobs.
+    if (this.#released.has(record)) return refuse(item);
     let settled: Promise<void> | undefined;
     const send = (): Promise<boolean> => {
       settled = this.#leases.settle(item, record);
@@ -91,7 +99,7 @@ export class OrderedBatch<Body> implements SettlementOrder {
 
   /** Discards the outcomes that have not been sent. The caller must release their jobs. */
   abandon(): void {
-    for (const record of this.#records) record.order = undefined;
+    for (const record of this.#records.slice(this.#next)) this.#released.add(record);
     this.#next = this.#records.length;
     this.#ending = undefined;
   }
@@ -119,7 +127,7 @@ export class OrderedBatch<Body> implements SettlementOrder {
       if (this.#unconfirmed > 0 && !(isSharing && isPlain)) return false;
       isSharing &&= isPlain;
       if (!this.#send(record, held)) return false;
-      record.order = undefined;
+      if (!this.#released.has(record)) record.order = undefined;
     }
     return true;
   }
@@ -132,8 +140,10 @@ export class OrderedBatch<Body> implements SettlementOrder {
     if (held !== undefined && !this.#isBroken) sent = held.send();
     // A release can unblock the key, and the next batch must not overlap this one.
     else if (ending === undefined) return false;
-    else if (this.#isBroken || !awaitsOutcome(record)) this.#leases.release(record);
-    else sent = ending.conclude(record);
+    else if (this.#isBroken || this.#next >= this.#startableEnd || !awaitsOutcome(record)) {
+      this.#released.add(record);
+      this.#leases.release(record);
+    } else sent = ending.conclude(record);
     this.#isBroken ||= record.settledAs !== 'ack' && record.settledAs !== 'reject';
     if (sent instanceof Promise) void this.#confirm(sent);
     return true;
@@ -144,6 +154,13 @@ export class OrderedBatch<Body> implements SettlementOrder {
     if (!(await sent)) this.#isBroken = true;
     if (--this.#unconfirmed === 0) this.#advance();
   }
+}
+
+function refuse(item: SettleItem): Promise<void> {
+  const refused = Promise.reject(lostError('lease-lost', item));
+  // Callers need not await a settlement, so prevent an unhandled rejection.
+  refused.catch(() => undefined);
+  return refused;
 }
 
 /** Returns whether a job has left its key without waiting for its turn. */
