@@ -113,6 +113,12 @@ describe('a receive request', () => {
     expect(messages.map(({ body }) => body)).toEqual([0, 2]);
   });
 
+  it('with byKey learns that its batch is ordered, although it has no Prefer header', async () => {
+    await using t = await TopicCalls.start();
+    await t.publish({ key: 'a', body: 1 });
+    expect(await t.receive({ byKey: true })).toMatchObject({ ordered: true });
+  });
+
   it.each([
     [{ fillMs: 1 }, {}],
     [{ fillMs: 1, byKey: true }, { 'Idempotency-Key': 'k' }],
