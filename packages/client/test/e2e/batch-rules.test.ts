@@ -282,6 +282,19 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       expect(batches).toEqual([[0, 1, 2], [0], [1, 2]]);
     });
 
+    it('completes no job behind a rejection that an expired lease has voided', async () => {
+      // With `maxCrashes`, the cluster knows that the jobs have started, so it accepts late acks.
+      await createTopic(0, { leaseMs: HOUR_MS, maxCrashes: 5 });
+      const [, rejected = ''] = await publishKeys('a', 'a', 'a', 'a');
+      const { batches } = await start(BY_KEY, async () => {
+        if (batches.length > 1) return {};
+        await queue.advance(HOUR_MS + 1, { waitForConsumers: false });
+        return { settle: { [rejected]: 'reject' } };
+      });
+      await waitFor('completed', 4);
+      expect(batches.flat().slice(-3)).toEqual([1, 2, 3]);
+    });
+
     it('fails like any batch if its jobs have no key', async () => {
       const ids = await createTopic(2, NO_RETRIES);
       const { started } = await start(BY_KEY, () => ({ ending: 'throws' }));

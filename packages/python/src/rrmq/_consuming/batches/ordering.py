@@ -13,7 +13,8 @@ def _may_be_refused(settlement: Settlement) -> bool:
     """Returns whether an outcome can be refused or delayed, so that later ones must await its result."""
     delivery = settlement.delivery
     has_extras = bool(settlement.targets) or settlement.has_large_result or delivery.has_emitted
-    return has_extras or delivery.is_interrupted
+    # After an expiry, the cluster still accepts the later acks, but not a rejection.
+    return has_extras or delivery.is_interrupted or settlement.kind == "reject"
 
 
 class OrderedOutcomes:
