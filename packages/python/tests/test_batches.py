@@ -16,6 +16,7 @@ from cluster import ROOT, TIMEOUT, Cluster, until
 from pydantic import BaseModel, PositiveInt
 
 import rrmq
+from rrmq._messages.delivery import current_delivery
 from rrmq._transport.transport import Transport
 from rrmq.testing import capture, eager
 
@@ -152,6 +153,31 @@ def test_a_failed_job_is_not_acked_after_an_outage(
     topic.publish(1)
     worker.wait()
     assert may_ack == [False]
+
+
+def test_a_call_that_never_reached_its_task_is_not_acked_late(jobs: rrmq.Topic) -> None:
+    seen: list[int] = []
+    loads: list[int] = []
+
+    @dataclass
+    class Slow:
+        value: int
+
+        def __post_init__(self) -> None:
+            loads.append(self.value)
+            if len(loads) == 1 and (batch := current_delivery.get()):
+                # An outage has this effect if it outlasts the lease while the arguments are loaded.
+                batch.jobs[0].interrupt(has_expired=True)
+
+    @jobs.batch_task(Slow, name="add")
+    def add(calls: list[rrmq.Call[Slow]]) -> None:
+        seen.extend(call.args.value for call in calls)
+
+    receipts = [add.enqueue(1), add.enqueue(2)]
+    with rrmq.start_tasks()[0]:
+        for each in receipts:
+            jobs.wait_for(each.id, timeout=TIMEOUT)
+    assert sorted(seen) == [1, 2]
 
 
 def test_stop_waits_for_a_handler_that_has_settled_all_of_its_jobs(topic: rrmq.Topic) -> None:

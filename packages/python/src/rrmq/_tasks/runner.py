@@ -169,7 +169,8 @@ class Runner:
                 job._settle_error(error)
         batch = cast(Delivery, current_delivery.get())
         release_behind_break(jobs[0]._consumer, batch)
-        if not (calls := [each for each in calls if each.job._is_open]):
+        # Reading `cancelled` rules out a late ack for a call that is left out.
+        if not (calls := [each for each in calls if not each.job.cancelled and each.job._is_open]):
             return None
         if len(jobs) == 1:
             batch.retry_on = jobs[0]._delivery.retry_on = task._rules.retry_on
