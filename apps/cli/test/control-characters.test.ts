@@ -16,7 +16,10 @@ const SCRIPT: readonly (readonly [code: number, commands: string, input?: object
     0,
     'topic create % --retention 1h; topic create %2; topic set % --for-key % --key-concurrency 2',
   ],
-  [0, 'topic subscribe %2 %; topic subscriptions %; topic pause %; topic pause % --key %; topic show %; topic resume % --key %; topic resume %'],
+  [
+    0,
+    'topic subscribe %2 %; topic subscriptions %; topic pause %; topic pause % --key %; topic show %; topic resume % --key %; topic resume %',
+  ],
   [0, 'publish % % --key % --dedup-id % -a name=%; topic ls; topic show %; peek %; search % %'],
   [
     0,

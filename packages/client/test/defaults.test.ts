@@ -36,12 +36,15 @@ describe('A client', () => {
     expect(node.seen.map((each): unknown => JSON.parse(each.body))).toEqual([body]);
   });
 
-  it.each(['pause', 'resume'] as const)('does not %s a whole topic for an undefined key', async (name) => {
-    await using node = await startRefusing();
-    await using client = connect(node.url);
-    const error = await errorOf(client.topics[name]('t', { key: undefined as never }));
-    expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
-  });
+  it.each(['pause', 'resume'] as const)(
+    'does not %s a whole topic for an undefined key',
+    async (name) => {
+      await using node = await startRefusing();
+      await using client = connect(node.url);
+      const error = await errorOf(client.topics[name]('t', { key: undefined as never }));
+      expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
+    },
+  );
 
   it.each([
     [{}, 'true'],

@@ -307,7 +307,9 @@ describe('retry control', () => {
     const job = await topic.receive().then(([first]) => first);
     await job?.release({ delayMs: 60_000, scope: 'key' });
     const { paused } = await client.topics.get(topic.name);
-    expect(paused.keys).toEqual([{ key: 'acme', since: expect.any(String), until: expect.any(String) }]);
+    expect(paused.keys).toEqual([
+      { key: 'acme', since: expect.any(String), until: expect.any(String) },
+    ]);
     expect(() => new Snooze(1, { scope: 'tenant' as never })).toThrow(RangeError);
   });
 

@@ -12,7 +12,8 @@ export function restoreFields(message: IncomingMessage): IncomingMessage {
 }
 
 /** Returns a recovered message as a subscriber gets it. A copy has no origin, so that only one job can return there. */
-export function withoutRecovery({ recovery: _, ...message }: IncomingMessage): IncomingMessage {
+export function withoutRecovery(recovered: IncomingMessage): IncomingMessage {
+  const { recovery: _recovery, ...message } = recovered;
   const { origin: _origin, deadCopy: _deadCopy, ...job } = message.job ?? {};
   return { ...message, job: hasJobFields(job) ? job : undefined };
 }

@@ -30,7 +30,7 @@ export const stepAt = (flow: ModelFlow | undefined, position: number): ModelStep
     : flow?.steps[position];
 
 /** Returns the steps of a flow, each followed by its children. */
-export const listWithChildren = ({ steps }: ModelFlow): ModelStep[] =>
+const listWithChildren = ({ steps }: ModelFlow): ModelStep[] =>
   steps.flatMap((step) => [step, ...(step.call?.children ?? [])]);
 
 export const isCallStep = (step: ModelStep): step is CallStep => step.call !== undefined;

@@ -46,7 +46,9 @@ extracts.consume(async (job) => {
   if (!settle) return job.callMany('cell', cells, bodies, { inherit: true });
   const outcomes = await job.callMany('cell', cells, bodies, { inherit: true, settle });
   return outcomes.map((each) =>
-    each.status === 'fulfilled' ? each.value : /Cannot answer \S+/.exec((each.reason as JobFailed).reason)?.[0],
+    each.status === 'fulfilled'
+      ? each.value
+      : /Cannot answer \S+/.exec((each.reason as JobFailed).reason)?.[0],
   );
 }, options);
 
