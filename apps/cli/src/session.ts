@@ -9,7 +9,7 @@ import {
   RrmqError,
   connect,
 } from '@rrmq/client';
-import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
+import { NOT_TEXT, decodePem, decodeText } from '@rrmq/contract/system';
 import { usageFailure } from './failure.ts';
 import { describeError } from './hints.ts';
 import { type Io, reasonOf } from './io.ts';
@@ -134,11 +134,9 @@ function checkToken(io: Io, token: string, source: string): string {
   throw usageFailure(what, 'Use a token printed by `rrmq token create`, or the admin token.');
 }
 
-const PEM_HINT = 'Pass a PEM file. Convert other formats to PEM with `openssl`.';
-
 function readCaFile(file: string | undefined): string | undefined {
   if (file === undefined) return undefined;
-  const ca = readOptionText(file, '--ca', PEM_HINT);
+  const ca = decodePem(readOptionFile(file, '--ca'));
   if (isAccepted({ ca })) return ca;
   const what = `--ca "${file}" does not contain a PEM certificate.`;
   throw usageFailure(
@@ -158,8 +156,8 @@ function readClientCertificate({
       'Pass the certificate with --client-cert.',
     );
   }
-  const cert = readOptionText(clientCert, '--client-cert', PEM_HINT);
-  const key = clientKey === undefined ? cert : readOptionText(clientKey, '--client-key', PEM_HINT);
+  const cert = decodePem(readOptionFile(clientCert, '--client-cert'));
+  const key = clientKey === undefined ? cert : decodePem(readOptionFile(clientKey, '--client-key'));
   if (isAccepted({ cert, key })) return { cert, key };
   const what = isAccepted({ ca: cert })
     ? `"${clientKey ?? clientCert}" does not contain the private key of the client certificate.`
@@ -193,10 +191,10 @@ function isAccepted(options: ConnectOptions): boolean {
 }
 
 /** Reads the text file that `option` names. */
-export function readOptionText(file: string, option: string, hint: string = NOT_TEXT.hint): string {
+export function readOptionText(file: string, option: string): string {
   const text = decodeText(readOptionFile(file, option));
   if (text !== undefined) return text;
-  throw usageFailure(`${option} "${file}" ${NOT_TEXT.problem}.`, hint);
+  throw usageFailure(`${option} "${file}" ${NOT_TEXT.problem}.`, NOT_TEXT.hint);
 }
 
 function readOptionFile(file: string, option: string): Buffer {

@@ -62,7 +62,8 @@ describe('https', () => {
 
   it('works with nodes whose certificate is signed by the CA in --ca', async () => {
     const file = join(folder, 'ca.crt');
-    for (const text of [testCertificate, `\uFEFFKäse\r\n${testCertificate.trim()}`]) {
+    const latin1 = Buffer.from(`friendlyName: Büro\n${testCertificate}`, 'latin1');
+    for (const text of [testCertificate, `\uFEFFKäse\r\n${testCertificate.trim()}`, latin1]) {
       await writeFile(file, text);
       const ran = await rrmq(['status', '--ca', file], { url: `https://${host}` });
       expect(ran).toMatchObject({ code: 0, err: '' });

@@ -154,6 +154,7 @@ describe('TLS files', () => {
 
   it.each([
     ['with a byte order mark', (pem: string) => `\uFEFF${pem}`],
+    ['after a name in Latin-1', (pem: string) => Buffer.from(`name: Büro\n${pem}`, 'latin1')],
     ['in UTF-16', (pem: string) => Buffer.from(`\uFEFF${pem}`, 'utf16le')],
     ['with line ends of Windows', (pem: string) => pem.replaceAll(/\r?\n/g, '\r\n')],
     ['with line ends of old Macs', (pem: string) => pem.replaceAll(/\r?\n/g, '\r')],

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { createSecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { SECRET_LENGTH_MIN, readPemBlocks } from '@rrmq/contract/internal';
-import { NOT_TEXT, decodeText } from '@rrmq/contract/system';
+import { NOT_TEXT, decodePem, decodeText } from '@rrmq/contract/system';
 import type { Logger } from 'pino';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
@@ -111,11 +111,11 @@ function readSecret(
 const describeSource = (source: SecretSource): string =>
   source.kind === 'text' ? source.from : `${source.path} (${source.from})`;
 
-function readText({ path, from }: NamedFile, hint = GENERATE_HINT): string {
+function readText({ path, from }: NamedFile): string {
   const text = decodeText(readNamed(path, from));
   if (text !== undefined) return text;
   const message = `The file ${path} (${from}) ${NOT_TEXT.problem}.`;
-  throw new NodeFailure(message, ExitCode.usage, hint);
+  throw new NodeFailure(message, ExitCode.usage, GENERATE_HINT);
 }
 
 function readClusterSecret({ path, from }: NamedFile, warn: (text: string) => void): string {
@@ -153,7 +153,7 @@ function readTls({ key, cert, ca }: TlsPaths, warn: (text: string) => void): Tls
 
 /** Reads the PEM blocks with the given label. Throws if there are none or a certificate is invalid. */
 function readPem({ path, from }: NamedFile, label: string): string {
-  const blocks = readPemBlocks(readText({ path, from }, PEM_HINT), label);
+  const blocks = readPemBlocks(decodePem(readNamed(path, from)), label);
   const damaged = label === 'CERTIFICATE' ? blocks.findIndex((each) => !isCertificate(each)) : -1;
   if (blocks.length > 0 && damaged === -1) return blocks.join('\n');
   const what =

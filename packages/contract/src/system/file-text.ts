@@ -18,3 +18,6 @@ export function decodeText(bytes: Uint8Array): string | undefined {
     return undefined;
   }
 }
+
+/** Decodes a PEM file. Its blocks are ASCII, but `openssl pkcs12` writes the names around them in Latin-1. */
+export const decodePem = (bytes: Buffer): string => decodeText(bytes) ?? bytes.toString('latin1');
