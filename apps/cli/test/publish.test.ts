@@ -205,6 +205,12 @@ describe('rrmq publish rejects', () => {
       'Line 2 of standard input is not valid text in UTF-8',
     ],
     [
+      'UTF-16 with half a character',
+      ['--lines'],
+      Buffer.from('\uFEFFa\n\uD83Db\n', 'utf16le'),
+      'Line 2 of standard input is not valid text',
+    ],
+    [
       'invalid JSON lines',
       ['--jsonl'],
       '1\n{x\n',

@@ -84,7 +84,9 @@ export async function* readLines(
 
 function* splitAfterLineFeeds(bytes: Buffer): Generator<Buffer> {
   for (let start = 0; start < bytes.length;) {
-    const end = bytes.indexOf(LINE_FEED, start) + 1 || bytes.length;
+    let end = bytes.indexOf(LINE_FEED, start) + 1 || bytes.length;
+    // In little-endian UTF-16, a zero byte completes the line feed.
+    if (bytes[end] === 0) end += 1;
     yield bytes.subarray(start, end);
     start = end;
   }
