@@ -87,6 +87,16 @@ describe.each(['pipes', "Node.js's streams"])('a handler with %s', (kind) => {
     expect(await start(script).handler.ended).toMatchObject({ code: 0, cutOff: [stream] });
   });
 
+  it.each([
+    ['(echo a; sleep 0.8; echo b) &', []],
+    ['echo a; echo b; sleep 3 &', []],
+    ['(echo a; sleep 0.8; echo b; sleep 3) &', ['stdout']],
+  ])('waits through silence for the result of `%s`', async (script, cutOff) => {
+    const { handler, written } = start(script, { hasResult: true });
+    expect(await handler.ended).toMatchObject({ code: 0, cutOff });
+    expect(written.stdout).toBe('a\nb\n');
+  });
+
   it('loses no output to a slow reader, and buffers little of a background flood', async () => {
     let text = '';
     const onOutput = async (_: unknown, lines: Buffer): Promise<void> => {

@@ -160,6 +160,14 @@ describe('rrmq work', () => {
     expect([out.trim().split('\n').toSorted(), err]).toEqual([bodies.toSorted(), '']);
   });
 
+  it('stores a result that a filter prints after the handler has exited', async () => {
+    await real.client.topics.update(topic.name, { retention: { maxMessages: 10 } });
+    const { id } = await topic.publish('x');
+    const handler = ['bash', '-c', 'exec > >(sleep 0.8; sort); echo b; echo a'];
+    await real.run(['work', topic.name, '--result', '--until-empty', '--', ...handler], inPipe);
+    expect(await topic.message(id)).toMatchObject({ result: 'a\nb' });
+  });
+
   it('stores no result that a background process is still printing', async () => {
     await real.client.topics.update(topic.name, { retention: { maxMessages: 10 } });
     await publish('x');

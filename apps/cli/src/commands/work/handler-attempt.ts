@@ -126,6 +126,7 @@ export class Handlers {
         ...variables,
       },
       input: Buffer.isBuffer(body) ? body : textOf(body),
+      hasResult: result,
       onText:
         keepOutput &&
         ((stream, text) => {

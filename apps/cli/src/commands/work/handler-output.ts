@@ -18,6 +18,7 @@ export class HandlerOutput {
   readonly #buffer = new PassThrough();
   /** Exists once the handler has exited. */
   #idleTimer: NodeJS.Timeout | undefined;
+  #bytesRead = 0;
 
   constructor(
     pipe: Readable,
@@ -37,14 +38,21 @@ export class HandlerOutput {
   /**
    * Reads the rest after the handler's exit, and closes the pipe. Resolves to whether a background process was still
    * printing. Backpressure ends here, so that a slow reader cannot cost the handler its last output.
+   * @param waitsThroughSilence Whether a silent pipe stays open too, because a filter such as `sort` may print late.
    */
-  async close(): Promise<boolean> {
+  async close(waitsThroughSilence: boolean): Promise<boolean> {
     if (this.#pipe.closed) return false;
     let deadline: NodeJS.Timeout | undefined;
     const isCutOff = await new Promise<boolean>((resolve) => {
+      let bytesAtSilence: number | undefined;
+      const giveUp = (): void => resolve(this.#isFull() || this.#bytesRead !== bytesAtSilence);
+      const onSilence = (): void => {
+        bytesAtSilence ??= this.#bytesRead;
+        if (!waitsThroughSilence) giveUp();
+      };
       // If the event loop has stalled, the pipe must be read once more.
-      this.#idleTimer = setTimeout(() => setImmediate(() => resolve(this.#isFull())), IDLE_MS);
-      deadline = setTimeout(() => setImmediate(resolve, true), LINGER_MS_MAX);
+      this.#idleTimer = setTimeout(() => setImmediate(onSilence), IDLE_MS);
+      deadline = setTimeout(() => setImmediate(giveUp), LINGER_MS_MAX);
       this.#pipe.once('close', () => resolve(false)).resume();
     });
     clearTimeout(this.#idleTimer);
@@ -54,6 +62,7 @@ export class HandlerOutput {
   }
 
   #onData(chunk: Buffer): void {
+    this.#bytesRead += chunk.length;
     const hasRoom = this.#buffer.write(chunk);
     this.#idleTimer?.refresh();
     if (this.#idleTimer === undefined ? !hasRoom : this.#isFull()) this.#pipe.pause();

@@ -35,6 +35,8 @@ export interface HandlerOptions {
   readonly input: string | Uint8Array;
   /** The pipes for the standard streams, which this object closes. Without them, Node.js provides the streams. */
   readonly pipes?: StandardPipes | undefined;
+  /** Whether standard output is the job's result, which must not be stored incomplete. */
+  readonly hasResult?: boolean | undefined;
   /** Receives the handler's output in chunks of complete lines. */
   readonly onOutput: (stream: 'stdout' | 'stderr', lines: Buffer) => Promise<void>;
   /** Receives the same output as text, without waiting for the end of a line. */
@@ -116,7 +118,8 @@ export class HandlerProcess {
     }
   }
 
-  async #run(started: Started, { input, onOutput, onText }: HandlerOptions): Promise<HandlerExit> {
+  async #run(started: Started, call: HandlerOptions): Promise<HandlerExit> {
+    const { input, hasResult = false, onOutput, onText } = call;
     const { child, stdin, stdout, stderr } = started;
     const stopped = once(this.#stopping.signal, 'abort');
     const exited = once(child, 'exit').catch((error: unknown) => {
@@ -144,7 +147,10 @@ export class HandlerProcess {
     const [code, signal] = (await exited) as [number | null, NodeJS.Signals | null];
     this.#hasExited = true;
     stdin.destroy();
-    const areCutOff = await Promise.all(outputs.map((output) => output.close()));
+    const awaitsResult = hasResult && !this.#stopping.signal.aborted;
+    const areCutOff = await Promise.all(
+      outputs.map((output, index) => output.close(awaitsResult && STREAMS[index] === 'stdout')),
+    );
     await Promise.race([
       Promise.all(outputs.map(({ forwarded }) => forwarded)),
       stopped.then(() => delay(STOPPING_FLUSH_MS, undefined, { ref: false })),
