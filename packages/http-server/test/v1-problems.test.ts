@@ -346,6 +346,17 @@ const OUTAGES: readonly Outage[] = [
     problem: { kind: 'key-blocked', key: 'customer-9', messageId: '1-1', error: DOWN },
   },
   {
+    title: 'a blocked key beside a paused one with a larger backlog',
+    settings: SLOW_RETRIES,
+    start: async (t) => {
+      await publish(t, 4, { key: 'customer-9' }).then(() => failAll(t));
+      await t.ok('POST', 'topics/orders/pause', { key: 'acme' });
+      await publish(t, 10, { key: 'acme' });
+    },
+    meanwhile: (t) => publish(t, 5).then(() => work(t)),
+    problem: { kind: 'key-blocked', key: 'customer-9', messageId: '1-1', error: DOWN },
+  },
+  {
     title: 'a key that a failing step blocks',
     start: async (t) => {
       await publish(t, 4, { key: 'customer-9' });

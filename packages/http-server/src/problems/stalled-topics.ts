@@ -160,7 +160,7 @@ function findBlockedKey(examined: Examined): Finding | undefined {
   const { queue } = node;
   const mayRetry = stats.failed > 0 || (stats.waiting ?? 0) > 0;
   if (!mayRetry || queue.obstacles.heldByKeys(topic.name) === 0) return undefined;
-  const blocked = queue.obstacles.blockedKey(topic.name);
+  const blocked = queue.obstacles.limitedKey(topic.name);
   if (blocked?.holder === undefined || blocked.by === 'rate' || blocked.by === 'hold')
     return undefined;
   const stored = queue.message(topic.name, blocked.holder);

@@ -59,7 +59,11 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
       inTopic(name, ({ recentLimit, ready }) => readable(recentLimit).read(now, ready.count)),
     blockedKey: (name, key, recent) =>
       inTopic(name, (topic) =>
-        describeKey(topic, key ?? findLargestBlockedKey(topic, recent), recent),
+        describeKey(topic, key ?? findLargestBlockedKey(topic, { recent }), recent),
+      ),
+    limitedKey: (name) =>
+      inTopic(name, (topic) =>
+        describeKey(topic, findLargestBlockedKey(topic, { skipsPaused: true }), undefined),
       ),
     retrying: (name) => inTopic(name, (topic) => sampleRetries(topic)[0]),
     failures: (name) => inTopic(name, ({ attemptCounts }) => readable(attemptCounts).read()),
@@ -109,7 +113,10 @@ function findLongestWait(topic: Topic): LongestWait | undefined {
 const isPerKey = (limit: LimitKind | undefined): boolean =>
   limit === 'key-concurrency' || limit === 'key-rate';
 
-function findLargestBlockedKey(topic: Topic, recent: LimitKind | undefined): string | undefined {
+function findLargestBlockedKey(
+  topic: Topic,
+  { recent, skipsPaused }: { readonly recent?: LimitKind | undefined; readonly skipsPaused?: true },
+): string | undefined {
   const { live, leases, ready, lastSequence } = topic;
   const averageBytes = ready.bytes / Math.max(ready.count, 1);
   const size = Math.min(Math.ceil(KEY_SAMPLE_BYTES / averageBytes), SAMPLE_SIZE);
@@ -126,6 +133,7 @@ function findLargestBlockedKey(topic: Topic, recent: LimitKind | undefined): str
   const keys = sequences.flatMap((sequence) => keyAt(topic, sequence) ?? []);
   const paused = topic.pausedKeys.list?.slice(0, SAMPLE_SIZE).map(({ key }) => key) ?? [];
   for (const key of new Set([...keys, ...paused])) {
+    if (skipsPaused && topic.pausedKeys.find(key) !== undefined) continue;
     const { blocked = false, count = 0 } = ready.keys.find(key) ?? {};
     if ((blocked || isPerKey(recent)) && count > largest.count) largest = { key, count };
   }
