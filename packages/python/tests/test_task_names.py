@@ -88,9 +88,12 @@ def test_each_task_of_a_factory_needs_its_own_name(load: Load, jobs: rrmq.Topic)
 
 
 @pytest.mark.parametrize(("decorator", "name"), [("jobs.task", "mail.a"), ("jobs.task(name='b')", "b")])
-def test_a_script_can_also_be_imported(load: Load, decorator: str, name: str) -> None:
+@pytest.mark.parametrize("path", ["mail.py", "./mail.py"])
+def test_a_script_can_also_be_imported(
+    load: Load, tmp_path: Path, path: str, decorator: str, name: str
+) -> None:
     module = load("mail", define(decorator, "a"))
-    assert runpy.run_path(module.__file__, run_name="__main__")["a"].name == module.a.name == name
+    assert runpy.run_path(f"{tmp_path}/{path}", run_name="__main__")["a"].name == module.a.name == name
 
 
 @pytest.mark.parametrize("file", ["<input 1>", "<input 2>"])

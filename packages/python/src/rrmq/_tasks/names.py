@@ -3,6 +3,7 @@
 import inspect
 import sys
 from collections.abc import Callable
+from os.path import realpath
 from pathlib import Path
 from typing import Any
 
@@ -42,7 +43,7 @@ class Definition:
         return f"{self._name} at {self._code.co_filename}:{self._code.co_firstlineno}"
 
     def is_reload_of(self, earlier: "Definition") -> bool:
-        is_same_file = self._code.co_filename == earlier._code.co_filename
+        is_same_file = realpath(self._code.co_filename) == realpath(earlier._code.co_filename)
         if self._variables is not earlier._variables:
             # A script runs as `__main__`, and can also be imported under its own name.
             return is_same_file or self._variables.get("__name__") == earlier._variables.get("__name__")
