@@ -254,3 +254,18 @@ def test_a_prefetched_job_of_a_paused_key_is_released(client: rrmq.Client, topic
         assert started == ["first", "last"]
         client.topics.resume(topic, key="acme")
         until(lambda: "acme" in started)
+
+
+def test_no_prefetched_job_starts_after_its_key_is_snoozed(client: rrmq.Client, name: str) -> None:
+    client.topics.ensure(name, key_concurrency="unlimited")
+    topic, started = client.topic(name), []
+
+    def handle(job: rrmq.Job) -> None:
+        started.append(job.key)
+        if job.key == "acme":
+            raise rrmq.Snooze(60, scope="key")
+
+    topic.publish_many([rrmq.Message(1, key=key) for key in ("acme", "acme", "beta", "acme", "last")])
+    with topic.start(handle, prefetch=10):
+        until(lambda: [client.topics.get(name).stats[each] for each in ("acked", "ready")] == [2, 3])
+    assert started == ["acme", "beta", "last"]

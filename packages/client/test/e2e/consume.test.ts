@@ -9,6 +9,7 @@ import {
   RetryLater,
   type RequestReport,
   type RrmqClient,
+  Snooze,
   type Topic,
   type TopicSettings,
 } from '@rrmq/client';
@@ -320,6 +321,22 @@ describe('a prefetched message', () => {
     await untilStats(topic, { acked: 2, leased: 0 });
     await consumer.stop();
     expect(seen).toEqual(['first', 'last']);
+  });
+
+  it.each(['snooze', 'release'])('does not start after a %s has paused its key', async (how) => {
+    const topic = await topicOf<number>([], { keys: { concurrency: null } });
+    await topic.publishMany(numbers(500).map((body) => ({ body, key: 'acme' })));
+    let started = 0;
+    const handler = (job: Delivery<number>): void => {
+      if (++started <= 10) return;
+      if (how === 'snooze') throw new Snooze(60_000, { scope: 'key' });
+      void job.release({ delayMs: 60_000, scope: 'key' });
+    };
+    await using consumer = topic.consume(handler, { concurrency: 2, prefetch: 200 });
+    await untilStats(topic, { acked: 10, ready: 490 });
+    await consumer.stop();
+    // Each response that was already on its way starts one more job.
+    expect(started).toBeLessThan(20);
   });
 });
 

@@ -117,6 +117,11 @@ export class Prefetcher<Body> {
         reportSlots: () => this.#reportSlots(),
         onDrained: options.onChange,
         onFailed: options.onFailed,
+        onKeyPause: (key) => {
+          // The buffer skips the released jobs when it reaches them.
+          for (const record of this.#buffer.records)
+            if (record.job.key === key) this.leases.release(record);
+        },
       },
     );
     this.#receiver = new Receiver(options, {

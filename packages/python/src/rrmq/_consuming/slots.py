@@ -115,6 +115,13 @@ class Slots:
         if self.buffer and self._blocked_count:
             self._available.notify(self.count_free())
 
+    def shed_key(self, key: str) -> list[Delivery]:
+        """Removes and returns the prefetched jobs that have this key."""
+        shed = [each for each in self.buffer if each.fields.get("key") == key]
+        if shed:
+            self.buffer = deque(each for each in self.buffer if each.fields.get("key") != key)
+        return shed
+
     def shed(self, now: float, lease: float) -> list[Delivery]:
         """Removes and returns the prefetched jobs that another worker should get."""
         controls, shed = self._controls, []
