@@ -89,6 +89,7 @@ describe.each(['pipes', "Node.js's streams"])('a handler with %s', (kind) => {
 
   it.each([
     ['(echo a; sleep 0.8; echo b) &', []],
+    ['(echo a; sleep 0.8; echo note >&2; echo b) &', []],
     ['echo a; echo b; sleep 3 &', []],
     ['(echo a; sleep 0.8; echo b; sleep 3) &', ['stdout']],
   ])('waits through silence for the result of `%s`', async (script, cutOff) => {

@@ -147,10 +147,9 @@ export class HandlerProcess {
     const [code, signal] = (await exited) as [number | null, NodeJS.Signals | null];
     this.#hasExited = true;
     stdin.destroy();
+    // Standard error stays open too, because a write to a closed pipe would kill the process that prints the result.
     const awaitsResult = hasResult && !this.#stopping.signal.aborted;
-    const areCutOff = await Promise.all(
-      outputs.map((output, index) => output.close(awaitsResult && STREAMS[index] === 'stdout')),
-    );
+    const areCutOff = await Promise.all(outputs.map((output) => output.close(awaitsResult)));
     await Promise.race([
       Promise.all(outputs.map(({ forwarded }) => forwarded)),
       stopped.then(() => delay(STOPPING_FLUSH_MS, undefined, { ref: false })),

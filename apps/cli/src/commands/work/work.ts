@@ -79,7 +79,7 @@ Together with --result, only standard error is stored as output. Many programs
 buffer their output in a pipe. To see it live, turn that off, as in python3 -u.
 
 A job ends when its handler exits. Background processes get up to 2s to finish
-printing, and then their output is closed. A stream that is not the result is
+printing, and then their output is closed. Without --result, a stream is also
 closed after 500ms of silence. With --result, standard output that is cut off
 while a process still prints to it is treated like output that is too large.
 
