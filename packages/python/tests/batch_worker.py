@@ -64,6 +64,7 @@ def end(ending: str) -> object:
         "throws-reject": rrmq.Reject("The batch failed."),
         "throws-retry": rrmq.RetryLater(600, "The batch failed."),
         "throws-snooze": rrmq.Snooze(600),
+        "throws-key-snooze": rrmq.Snooze(600, scope="key"),
     }
     if ending in errors:
         raise errors[ending]
@@ -100,7 +101,7 @@ def start(client: Any, request: Json) -> Any:
     given = request["options"]
     slots = given.pop("slots", None)
     is_single = given.pop("isSingle", False)
-    names = {"maxSize": "max_size", "concurrency": "concurrency", "byKey": "by_key"}
+    names = {"maxSize": "max_size", "concurrency": "concurrency", "prefetch": "prefetch", "byKey": "by_key"}
     durations = {"maxWaitMs": "max_wait", "jobTimeoutMs": "job_timeout"}
     options = {names[name]: given[name] for name in given.keys() - durations.keys()}
     options |= {durations[name]: given[name] / 1000 for name in given.keys() & durations.keys()}

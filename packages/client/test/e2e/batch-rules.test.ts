@@ -48,6 +48,9 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
   const publish = async (...bodies: number[]): Promise<string[]> =>
     (await topic.publishMany(bodies.map((body) => ({ body })))).map(({ id }) => id);
 
+  const publishKeys = async (...keys: (string | undefined)[]): Promise<string[]> =>
+    (await topic.publishMany(keys.map((key, body) => ({ body, key })))).map(({ id }) => id);
+
   async function createTopic(count: number, settings: TopicSettings = {}): Promise<string[]> {
     topic = client.topic<number>(`jobs-${++topicCount}`);
     await client.topics.create(topic.name, { retention: { maxMessages: 1000 }, ...settings });
@@ -211,9 +214,6 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
   describe('a batch by key', () => {
     const BY_KEY = { byKey: true, maxSize: 4 };
 
-    const publishKeys = async (...keys: (string | undefined)[]): Promise<string[]> =>
-      (await topic.publishMany(keys.map((key, body) => ({ body, key })))).map(({ id }) => id);
-
     it('has the jobs of one key in their order, and keys take turns', async () => {
       await createTopic(0);
       await publishKeys('a', 'b', 'a', undefined, 'a', 'b', undefined, 'a', 'a');
@@ -342,6 +342,28 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       await waitFor('leased', 2);
       await worker.stop();
       expect(await describeJobs(ids)).toEqual(['completed 0', 'completed 0']);
+    });
+
+    it('does not start after the worker has paused its key', async () => {
+      await createTopic(0, { keys: { concurrency: null } });
+      await publishKeys(...Array.from({ length: 200 }, () => 'a'));
+      const { batches, started } = await start({ maxSize: 2, prefetch: 200 }, () => ({
+        ending: 'throws-key-snooze',
+      }));
+      await started(1);
+      await waitFor('leased', 0);
+      // Each response that was already on its way starts one more batch.
+      expect(batches.length).toBeLessThan(5);
+    });
+
+    it('keeps its turn under a rate when another key is paused', async () => {
+      await createTopic(0, { keys: { rate: { limit: 1, periodMs: 24 * HOUR_MS } } });
+      await publishKeys('a', 'b', 'c');
+      const { batches } = await start({ maxSize: 10, maxWaitMs: 2000 });
+      await waitFor('leased', 3);
+      await client.topics.pause(topic.name, { key: 'b' });
+      await waitFor('leased', 0);
+      expect(batches).toEqual([[0, 2]]);
     });
 
     it('is released when its topic is paused, and runs after the pause', async () => {

@@ -38,6 +38,7 @@ const ENDINGS = {
   'throws-reject': () => fail(new Reject(FAILURE)),
   'throws-retry': () => fail(new RetryLater(DELAY_MS, FAILURE)),
   'throws-snooze': () => fail(new Snooze(DELAY_MS)),
+  'throws-key-snooze': () => fail(new Snooze(DELAY_MS, { scope: 'key' })),
   'returns-error': () => new Error(FAILURE),
   'returns-failures': () => [undefined, new Reject(FAILURE)],
   'returns-nested-failures': () => [[undefined], [new Error(FAILURE)]],
@@ -64,7 +65,7 @@ export interface Plan {
 export type Planner = (jobs: readonly BatchedJob[]) => Plan | Promise<Plan>;
 export type SharedOptions = Pick<
   BatchOptions,
-  'maxSize' | 'maxWaitMs' | 'byKey' | 'concurrency' | 'jobTimeoutMs'
+  'maxSize' | 'maxWaitMs' | 'byKey' | 'concurrency' | 'prefetch' | 'jobTimeoutMs'
 > & {
   /** The workers of a host that have the same name here share their slots. */
   readonly slots?: { readonly name: number; readonly limit: number };

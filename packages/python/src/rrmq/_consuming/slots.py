@@ -3,7 +3,7 @@
 import math
 import threading
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from time import monotonic
 from typing import Protocol
 
@@ -142,11 +142,11 @@ class Slots:
         if self.buffer and self._blocked_count:
             self._available.notify(self.count_free())
 
-    def shed_key(self, key: str) -> list[Delivery]:
-        """Removes and returns the prefetched jobs that have this key."""
-        shed = [each for each in self.buffer if each.fields.get("key") == key]
+    def shed_keys(self, keys: Container[str | None]) -> list[Delivery]:
+        """Removes and returns the prefetched jobs that have one of these keys."""
+        shed = [each for each in self.buffer if each.fields.get("key") in keys]
         if shed:
-            self.buffer = deque(each for each in self.buffer if each.fields.get("key") != key)
+            self.buffer = deque(each for each in self.buffer if each.fields.get("key") not in keys)
         return shed
 
     def shed(self, now: float, lease: float) -> list[Delivery]:

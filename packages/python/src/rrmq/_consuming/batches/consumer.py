@@ -125,7 +125,7 @@ class BatchConsumer(Consumer):
         delivery = settlement.delivery
         with self._lock:
             if (order := self._orders.get(delivery)) is None:
-                self._outcomes.decide(settlement)
+                super().decide(settlement)
             elif not (delivery.is_decided or delivery in self._outcomes.withheld):
                 order.put(settlement)
 
@@ -234,10 +234,13 @@ class BatchConsumer(Consumer):
             is_confirmed = await self._leases.extend(deliveries, SILENCE_SECONDS, is_ahead=True)
         finally:
             with self._lock:
-                if not is_confirmed or any(
-                    each.is_interrupted and not each.is_decided for each in deliveries
-                ):
+                leased = [each for each in deliveries if not each.is_decided]
+                paused = [each for each in leased if each.is_interrupted]
+                if not is_confirmed or 0 < len(paused) == len(leased):
                     self._release(self._slots.remove_last(len(self._slots.buffer)))
+                elif paused:
+                    # A release would cost the other keys their turn under a rate.
+                    self._release(self._slots.shed_keys({each.fields.get("key") for each in paused})[::-1])
                 self._slots.end_confirmation(deliveries, sent_at)
             self._offer()
             self._notify()

@@ -1,7 +1,7 @@
 """Decides when buffered jobs form a batch. JavaScript has the same rules in `batch-collector.ts`."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 from dataclasses import dataclass
 from itertools import islice, takewhile
 from time import monotonic
@@ -161,6 +161,9 @@ class BatchSlots(Slots):
     def remove_last(self, count: int) -> list[Delivery]:
         """Removes jobs from the buffer, and returns them with the earliest one last."""
         return [self._forget(self.buffer.pop()) for _ in range(count)]
+
+    def shed_keys(self, keys: Container[str | None]) -> list[Delivery]:
+        return [self._forget(each) for each in super().shed_keys(keys)]
 
     def shed(self, now: float, lease: float) -> list[Delivery]:
         self._remove_ended(now)
