@@ -94,7 +94,7 @@ withBrowser("The dashboard's dialogs", () => {
       /the job and its 4 steps, including the results .* also discards 2 unfinished child jobs/,
     );
     await expectAccessible();
-    await tab.confirm('Cancel flow');
+    await tab.confirm('Cancel job');
     await tab.sees('Cancelled 3 jobs.');
     await tab.sees('This job was cancelled.');
     await expectAccessible();

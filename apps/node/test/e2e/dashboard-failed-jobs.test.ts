@@ -92,7 +92,7 @@ withBrowser('Finding a failed job in a browser', () => {
     await tab.page.goto(page);
     await tab.page.getByRole('link', { name: /^flow-\d+$/ }).waitFor();
     await tab.press('Cancel job');
-    await tab.confirm('Cancel flow');
+    await tab.confirm('Cancel job');
     await tab.sees('This job is no longer in its topic.');
   });
 
