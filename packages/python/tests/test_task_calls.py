@@ -164,3 +164,28 @@ def test_on_dead_does_not_misname_the_arguments_behind_a_decorator(offline: rrmq
     with eager(propagate=False):
         save.enqueue(42, note="late")
     assert [each.arguments for each in dead] == [{"note": "late"}]
+
+
+def test_on_dead_names_the_arguments_whose_positions_a_decorator_cannot_shift(offline: rrmq.Topic) -> None:
+    dead: list[rrmq.DeadCall] = []
+
+    def save(session: str, order: int, note: str = "", copies: int = 1) -> None:
+        raise ValueError("The order is closed.")
+
+    def send(order: int, note: str = "", copies: int = 1, *, session: str) -> None:
+        raise ValueError("The order is closed.")
+
+    @wraps(save)
+    def with_own_parameters(order: int, note: str) -> None:
+        save("session", order, note)
+
+    @wraps(send)
+    def with_keyword(*args: Any, **kwargs: Any) -> None:
+        send(*args, **kwargs, session="session")
+
+    wrappers: list[Callable[..., None]] = [with_own_parameters, with_keyword]
+    tasks = [offline.task(name=each.__name__, on_dead=dead.append)(each) for each in wrappers]
+    with eager(propagate=False):
+        for task in tasks:
+            task.enqueue(42, "late")
+    assert [each.arguments for each in dead] == [{"order": 42, "note": "late", "copies": 1}] * 2

@@ -46,13 +46,23 @@ def check_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str,
 
 def name_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Json:
     """Returns the arguments of a call by name, with the defaults. The call may not fit the task."""
-    signature = recall_signature(task.target)
-    if hasattr(task.target, "__wrapped__"):
-        try:
-            signature.bind(*args, **kwargs)
-        except TypeError:
-            # A decorator may supply arguments, so the positions do not tell the names.
-            return dict(kwargs)
+    inner = recall_signature(task.target)
+    if not hasattr(task.target, "__wrapped__"):
+        return {**_name_positions(inner, args), **kwargs}
+    outer = recall_signature(task.target, follow_wrapped=False)
+    if all(each.kind is not each.VAR_POSITIONAL for each in outer.parameters.values()):
+        return {**_name_positions(inner, ()), **_name_positions(outer, args), **kwargs}
+    # An argument that a decorator supplies can shift the positions, unless it is keyword-only.
+    keywords = {name: None for name, each in inner.parameters.items() if each.kind is each.KEYWORD_ONLY}
+    try:
+        inner.bind(*args, **{**keywords, **kwargs})
+    except TypeError:
+        return dict(kwargs)
+    return {**_name_positions(inner, args), **kwargs}
+
+
+def _name_positions(signature: inspect.Signature, args: Sequence[Any]) -> Json:
+    """Returns the positional arguments by name, and the defaults of the other parameters."""
     named: Json = {}
     for at, (name, parameter) in enumerate(signature.parameters.items()):
         if parameter.kind is inspect.Parameter.VAR_POSITIONAL:
@@ -62,7 +72,7 @@ def name_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
         # A signature has only this placeholder for the `default_factory` of a class.
         elif parameter.default is not parameter.empty and repr(parameter.default) != "<factory>":
             named[name] = parameter.default
-    return {**named, **kwargs}
+    return named
 
 
 def parse_body(body: object) -> Json:
