@@ -55,6 +55,30 @@ def test_the_command_limits_all_queues_together_and_one_by_itself(
     assert max(count for _, count in seen[0]) <= first_max
 
 
+FOLLOW_UPS = """
+import rrmq
+client = rrmq.connect({url!r})
+
+@client.topic({name!r}).task(name="pay")
+def pay():
+    pay.job.publish(later[-1])
+
+def ship(): ...
+
+later = [client.topic(f"{name}-{{at}}").task(name="ship")(ship) for at in range(5)]
+"""
+
+
+def test_the_command_creates_all_topics_before_it_starts_a_queue_with_its_own_concurrency(
+    cluster: Cluster, topic: rrmq.Topic, tmp_path: Path
+) -> None:
+    project = Project(cluster, topic, tmp_path)
+    project.write("shop.py", FOLLOW_UPS.format(url=project.url, name=topic.name))
+    receipt = topic.publish({}, name="pay", max_failures=1)
+    with project.working(f"shop --concurrency {topic.name}=2"):
+        assert topic.wait_for(receipt.id, timeout=TIMEOUT) is None
+
+
 def test_the_command_refuses_the_concurrency_of_an_unknown_queue(
     cluster: Cluster, topic: rrmq.Topic, tmp_path: Path
 ) -> None:

@@ -127,3 +127,7 @@ class BatchOptions(BatchShape, _SharedOptions, total=False):
     `concurrency` counts batches, which may have 10,000 jobs together. `job_timeout` limits each call of the
     handler, and `prefetch` is rounded down to whole batches. The hooks are called for each job.
     """
+
+
+def with_concurrency(options: WorkerOptions, concurrency: int | None) -> WorkerOptions:
+    return options if concurrency is None else {**options, "concurrency": concurrency}

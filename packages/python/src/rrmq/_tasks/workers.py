@@ -4,7 +4,7 @@ import asyncio
 import math
 import os
 import threading
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from concurrent.futures import Future
 from functools import partial
 from typing import Any, cast
@@ -15,7 +15,7 @@ from .._admin.topics import create_if_missing, encode_settings
 from .._common.log import log
 from .._consuming.consumer import Consumer
 from .._consuming.middleware import Handler
-from .._consuming.options import WorkerOptions
+from .._consuming.options import WorkerOptions, with_concurrency
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._messages.codec import TopicCodec
@@ -123,6 +123,13 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
     A call that blocks the loop cannot wait for async tasks, so it releases their jobs. Starting the tasks
     again reopens a closed client.
     """
+    return start_topics(topics, options, {})
+
+
+def start_topics(
+    topics: Iterable[str], options: WorkerOptions, concurrency: Mapping[str, int]
+) -> list[Worker]:
+    """Prepares all topics before any worker starts, because a task may publish to another one."""
     names = sorted({topics} if isinstance(topics, str) else set(topics) or declared)
     if not names:
         raise LookupError("No imported module declares a task. Decorate a function with @topic.task.")
@@ -142,9 +149,10 @@ def start_tasks(topics: Iterable[str] = (), **options: Unpack[WorkerOptions]) ->
     unprepared = [] if interceptor else _prepare_now(handles)
     workers = []
     for topic in handles:
+        own = with_concurrency(options, concurrency.get(topic.name))
         if interceptor:
-            workers.append(interceptor.start(topic, options))
+            workers.append(interceptor.start(topic, own))
         else:
-            workers.append(_start(topic, options, is_prepared=topic not in unprepared))
+            workers.append(_start(topic, own, is_prepared=topic not in unprepared))
         cast(Any, topic)._workers[workers[-1]] = os.getpid()
     return workers

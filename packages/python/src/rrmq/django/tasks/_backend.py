@@ -24,7 +24,7 @@ from ..._common.call_shapes import check_options
 from ..._common.durations import parse_timestamp, to_ms
 from ..._common.json import Json
 from ..._consuming.middleware import check_handler, check_middleware
-from ..._consuming.options import WorkerOptions
+from ..._consuming.options import WorkerOptions, with_concurrency
 from ..._consuming.sync_worker import Worker
 from ..._errors import RrmqError
 from ..._messages.codec import Message, TopicCodec
@@ -193,15 +193,27 @@ class Backend(BaseTaskBackend):
         It first creates the missing topics, and stores the schedules of the periodic tasks.
         """
         names = self._list_queues(queues)
+        self._prepare_queues(names)
+        return self._start_queues(names, options, {})
+
+    def _prepare_queues(self, names: list[str]) -> None:
         tasks = list_tasks(self.alias)
         topics = {name: self.get_topic(name) for name in names}
         get_client().topics.ensure(list(topics.values()), **self._topic_settings)
         for name, topic in topics.items():
             own = [_to_schedulable(each) for each in tasks if each.queue_name == name]
             TopicSchedules(topic._sender, topic.name, _find_function).apply(own, settings.TIME_ZONE)
+
+    def _start_queues(
+        self, names: list[str], options: WorkerOptions, concurrency: Mapping[str, int]
+    ) -> list[Worker]:
+        topics = {name: self.get_topic(name) for name in names}
         options = cast(WorkerOptions, {**self._load_worker_options(), **options})
         return [
-            topic.start(Runner(type(self), self.alias, name, topic, self._unknown_seconds), **options)
+            topic.start(
+                Runner(type(self), self.alias, name, topic, self._unknown_seconds),
+                **with_concurrency(options, concurrency.get(name)),
+            )
             for name, topic in topics.items()
         ]
 

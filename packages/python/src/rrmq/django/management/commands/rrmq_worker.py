@@ -11,7 +11,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 from django.db import connections
 
 from ...._command import add_arguments, find_conflict, supervise
-from ...._command.tasks import check_queues, group_queues
+from ...._command.tasks import check_queues
 from ...._common.log import log
 from ...._consuming.sync_worker import Worker
 from ...._tasks.running import outlast_outage
@@ -59,9 +59,11 @@ def start_task_workers(selection: str) -> list[Worker]:
     backends, workers = _list_backends(), []
     queues = {alias: backends[alias]._list_queues(names) for alias, names in selected.items()}
     check_queues(concurrency, [name for names in queues.values() for name in names])
-    for alias in queues:
-        for names, own in group_queues(queues[alias], options, concurrency):
-            workers += outlast_outage(partial(backends[alias].start_workers, names, **own))
+    # A task may publish to another queue, so all topics must exist before any worker starts.
+    for alias, names in queues.items():
+        outlast_outage(partial(backends[alias]._prepare_queues, names))
+    for alias, names in queues.items():
+        workers += backends[alias]._start_queues(names, options, concurrency)
     # Importing the tasks may have connected this thread, which runs none of them.
     connections.close_all()
     return workers
