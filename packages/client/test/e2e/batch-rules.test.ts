@@ -286,8 +286,9 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       // With `maxCrashes`, the cluster knows that the jobs have started, so it accepts late acks.
       await createTopic(0, { leaseMs: HOUR_MS, maxCrashes: 5 });
       const [, rejected = ''] = await publishKeys('a', 'a', 'a', 'a');
+      let calls = 0;
       const { batches } = await start(BY_KEY, async () => {
-        if (batches.length > 1) return {};
+        if (++calls > 1) return {};
         await queue.advance(HOUR_MS + 1, { waitForConsumers: false });
         return { settle: { [rejected]: 'reject' } };
       });
