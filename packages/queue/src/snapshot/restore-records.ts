@@ -443,6 +443,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'deadOrder':
       return 'deadRetention';
     case 'flow':
+      if ((value.children ?? value.countsAllChildren) !== undefined) return 'wideCalls';
       if (value.home !== undefined) return 'portableSteps';
       if (value.generation !== undefined) return 'stepGenerations';
       if (value.claims !== undefined) return 'heldKeys';

@@ -172,6 +172,8 @@ interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   readonly hasOutput?: true;
   /** Set if the flow has a `StepPart.inbox` row. */
   readonly hasInbox?: true;
+  /** Set if the job has counted its children from the start, so that it has none unless `children` is set. */
+  readonly countsAllChildren?: true;
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
   readonly reservedUntil?: number;
@@ -361,6 +363,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
     },
   },
   { bit: 12, fields: { children: CHILD_COUNTS } },
+  { bit: 13, fields: { countsAllChildren: oneOf([true]) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({
