@@ -89,6 +89,12 @@ def _load_batch_call(task: AnyTask, job: BaseBatchJob[Any], seconds: float) -> C
     return Call(arguments, _view_as(AsyncBatchJob, job) if inspect.iscoroutinefunction(task.func) else job)
 
 
+def _may_start(job: BaseBatchJob[Any]) -> bool:
+    is_open = job._is_open
+    # Reading `cancelled` afterward rules out a late ack for a call that is left out.
+    return not job.cancelled and is_open
+
+
 def _view_as(kind: type[BaseBatchJob[Any]], job: BaseJob[Any]) -> BaseBatchJob[Any]:
     twin = kind(job._host, job._delivery)
     twin._follow_ups = job._follow_ups
@@ -169,8 +175,7 @@ class Runner:
                 job._settle_error(error)
         batch = cast(Delivery, current_delivery.get())
         release_behind_break(jobs[0]._consumer, batch)
-        # Reading `cancelled` rules out a late ack for a call that is left out.
-        if not (calls := [each for each in calls if not each.job.cancelled and each.job._is_open]):
+        if not (calls := [each for each in calls if _may_start(each.job)]):
             return None
         if len(jobs) == 1:
             batch.retry_on = jobs[0]._delivery.retry_on = task._rules.retry_on
