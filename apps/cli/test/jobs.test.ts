@@ -118,10 +118,10 @@ describe('rrmq publish', () => {
 });
 
 describe('completed messages', () => {
-  it('are listed newest first, exported and purged', async () => {
+  it('are listed newest first, exported oldest first, and purged', async () => {
     await complete('first', 'x'.repeat(200));
     await complete('second', '\u001b[2J');
-    expect((await run('peek T --state completed --export -')).out).toMatch(/"second".*\n.*"first"/);
+    expect((await run('peek T --state completed --export -')).out).toMatch(/"first".*\n.*"second"/);
     const { out } = await run('peek T --state completed', onTerminal);
     expect(out).toMatch(/^id +completed +took .*second\n {2}│ result: \\u001b\[2J\n.*x…\n$/s);
     expect((await run('top --interval 1ms')).out).toMatch(/delayed +completed +dead/);
