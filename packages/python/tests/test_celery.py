@@ -49,6 +49,7 @@ EXPECTED: dict[str, object] = {
     "Stop a slow task and clean up": ("failed", ["started", "cleaned up"]),
     "Limit the rate": [True],
     "Run several processes": 2,
+    "Share threads among queues": ["start", "end", "start", "end"],
     "Replace used processes": 3,
     "Initialize each process": True,
     "Run code around each task": ["before", "task", "after"],

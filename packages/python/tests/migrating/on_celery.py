@@ -12,7 +12,7 @@ from zoneinfo import ZoneInfo
 
 from cluster import TIMEOUT, until
 
-from .stage import ZONE, Scenarios, Stage, compare_gaps, crash_once, meet, note, send_mail_slowly
+from .stage import ZONE, Scenarios, Stage, compare_gaps, crash_once, meet, note, send_mail_slowly, take_turn
 
 # Celery has no type annotations.
 celery, exceptions, schedules, signals = (
@@ -278,6 +278,19 @@ def meet_another() -> int:
 def run_processes(side: CelerySide) -> object:
     side.work("--queues used --hostname used --concurrency 2 --max-tasks-per-child 1")
     return len(set(map(get, [meet_another.apply_async(queue="used") for _ in range(2)])))
+
+
+@task()
+def turn() -> None:
+    take_turn()
+
+
+@row("Share threads among queues")
+def share_threads(side: CelerySide) -> object:
+    for queue in ("left", "right"):
+        turn.apply_async(queue=queue)
+    side.work("--queues left,right --hostname shared --pool threads -c 1")
+    return side.read("turns", 4)
 
 
 @task()

@@ -14,7 +14,7 @@ from cluster import TIMEOUT, Cluster, until
 import rrmq
 from rrmq.testing import run_handler
 
-from .stage import ZONE, Scenarios, Stage, compare_gaps, crash_once, meet, note, send_mail_slowly
+from .stage import ZONE, Scenarios, Stage, compare_gaps, crash_once, meet, note, send_mail_slowly, take_turn
 
 SCENARIOS = Scenarios()
 row = SCENARIOS.row
@@ -30,7 +30,7 @@ class RrmqSide(Stage):
         self.client.topics.ensure(f"celery-{name}", **{**self._settings, **settings})
         return self.client.topic(f"celery-{name}")
 
-    def work(self, flags: str, function: Callable[[str, str], rrmq.Worker] | None = None) -> rrmq.Topic:
+    def work(self, flags: str, function: Callable[[str, str], object] | None = None) -> rrmq.Topic:
         """Starts the worker command on a topic of its own. A short lease reveals a crash sooner."""
         tasks = self.open("".join(filter(str.isalnum, flags)), lease=3)
         target = f"{__name__}:{(function or start).__name__}"
@@ -283,6 +283,19 @@ def limit_rate(side: RrmqSide) -> object:
 def run_processes(side: RrmqSide) -> object:
     tasks = side.work("--processes 2 --max-jobs 1")
     return len({get(tasks, each) for each in tasks.publish_many([None] * 2, name="meet")})
+
+
+def start_both(urls: str, topic: str) -> list[rrmq.Worker]:
+    client = rrmq.connect(urls)
+    return [client.topic(name).start(lambda job: take_turn()) for name in (topic, "celery-right")]
+
+
+@row("Share threads among queues")
+def share_threads(side: RrmqSide) -> object:
+    right = side.open("right")
+    for tasks in (right, side.work("--max-concurrency 1", start_both)):
+        tasks.publish(name="turn")
+    return side.read("turns", 4)
 
 
 @row("Replace used processes")

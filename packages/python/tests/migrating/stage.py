@@ -57,6 +57,12 @@ def meet(count: int) -> int:
     return os.getpid()
 
 
+def take_turn() -> None:
+    note("turns", "start")
+    time.sleep(0.3)
+    note("turns", "end")
+
+
 def send_mail_slowly(name: str) -> None:
     note(f"{name}-process", os.getpid())
     note(name, "started")

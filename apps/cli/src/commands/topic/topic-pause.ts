@@ -14,10 +14,10 @@ export function addPause(topic: RrmqCommand): void {
     .choice('--only <what>', 'What to pause (default: receiving)', SIDES)
     .addOption(new Option('--both', 'Pause publishing as well as receiving').conflicts('only'))
     .addOption(
-      new Option('--key <key>', 'Pause only the delivery of jobs with this key').conflicts([
-        'only',
-        'both',
-      ]),
+      new Option(
+        '--key <key>',
+        'Only pause the delivery of this key (default: the whole topic)',
+      ).conflicts(['only', 'both']),
     )
     .details(`
 By default, workers get no jobs, while producers and schedules keep adding them.
@@ -37,7 +37,11 @@ export function addResume(topic: RrmqCommand): void {
     .command('resume <topic>')
     .description('Resume a paused topic or key')
     .choice('--only <what>', 'Only resume publishing or receiving (default: both)', SIDES)
-    .addOption(new Option('--key <key>', 'Only resume this key').conflicts('only'))
+    .addOption(
+      new Option('--key <key>', 'Only resume this key (default: the whole topic)').conflicts(
+        'only',
+      ),
+    )
     .details(`
 Resuming a topic leaves its paused keys paused. \`rrmq topic show\` lists them.
 
