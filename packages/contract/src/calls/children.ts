@@ -30,7 +30,6 @@ const childSchema = object({
   ],
   reason: [anyString.exactOptional(), 'Why the child failed.'],
 });
-export type ChildBody = z.infer<typeof childSchema>;
 
 export const childEndpoints = {
   addChildren: {

@@ -100,7 +100,6 @@ export {
   settledSchema,
   tokensOf,
 } from '../calls/settling.ts';
-export type { ChildBody } from '../calls/children.ts';
 export type { ChildCounts } from '../schemas/child-counts.ts';
 export type { JobStepBody, StepChangesBody, StepUpdateBody } from '../calls/step-bodies.ts';
 export type { SubscribeBody, SubscriptionBody, SubscriptionsBody } from '../calls/subscriptions.ts';
