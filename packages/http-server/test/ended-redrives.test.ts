@@ -193,6 +193,15 @@ describe('an outage that follows a listed problem with another error', () => {
     expect(await countEnded(t)).toEqual(expect.arrayContaining(expected));
   });
 
+  it('keeps to its own jobs after its failures have ended', async () => {
+    await using t = await JobCalls.start({ maxFailures: 1 });
+    await run(t, 'nack', 20, { reason: 'Invalid address' });
+    await pass(t, HOUR_MS, 10 * MINUTE_MS);
+    await run(t, 'nack', 5);
+    await pass(t, HOUR_MS, 10 * MINUTE_MS);
+    expect(await countSelected(t, (await list(t)).problems)).toEqual(['jobs-dying 5']);
+  });
+
   it('does not begin with one stray death', async () => {
     await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
     await run(t, 'nack', 30);

@@ -18,7 +18,7 @@ export const isUnrelated = (previous: Failure, next: Failure): boolean =>
  * Returns the first counted death of the latest outage. A quiet period alone does not end an outage,
  * because an hourly job can keep failing, and so can a few of the jobs of a quiet topic.
  */
-function findFirstDeath({ firstAt, bursts }: RecentDeaths): number {
+export function findFirstDeath({ firstAt, bursts }: RecentDeaths): number {
   const start = bursts.findLast(({ first, died, followsSuccess }, index) => {
     const previous = bursts[index - 1];
     if (previous === undefined) return false;
