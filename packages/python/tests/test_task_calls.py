@@ -183,9 +183,16 @@ def test_on_dead_names_the_arguments_whose_positions_a_decorator_cannot_shift(of
     def with_keyword(*args: Any, **kwargs: Any) -> None:
         send(*args, **kwargs, session="session")
 
-    wrappers: list[Callable[..., None]] = [with_own_parameters, with_keyword]
-    tasks = [offline.task(name=each.__name__, on_dead=dead.append)(each) for each in wrappers]
+    @wraps(send)
+    def with_other_names(number: int, text: str) -> None:
+        send(number, text, session="session")
+
+    wrappers: list[Callable[..., None]] = [with_own_parameters, with_keyword, with_other_names]
+    tasks = [offline.task(name=f"task-{at}", on_dead=dead.append)(each) for at, each in enumerate(wrappers)]
     with eager(propagate=False):
         for task in tasks:
             task.enqueue(42, "late")
-    assert [each.arguments for each in dead] == [{"order": 42, "note": "late", "copies": 1}] * 2
+    assert [each.arguments for each in dead] == [
+        *[{"order": 42, "note": "late", "copies": 1}] * 2,
+        {"number": 42, "text": "late"},
+    ]
