@@ -89,12 +89,6 @@ def _load_batch_call(task: AnyTask, job: BaseBatchJob[Any], seconds: float) -> C
     return Call(arguments, _view_as(AsyncBatchJob, job) if inspect.iscoroutinefunction(task.func) else job)
 
 
-def _may_start(job: BaseBatchJob[Any]) -> bool:
-    is_open = job._is_open
-    # Reading `cancelled` afterward rules out a late ack for a call that is left out.
-    return not job.cancelled and is_open
-
-
 def _view_as(kind: type[BaseBatchJob[Any]], job: BaseJob[Any]) -> BaseBatchJob[Any]:
     twin = kind(job._host, job._delivery)
     twin._follow_ups = job._follow_ups
@@ -175,7 +169,11 @@ class Runner:
                 job._settle_error(error)
         batch = cast(Delivery, current_delivery.get())
         release_behind_break(jobs[0]._consumer, batch)
-        if not (calls := [each for each in calls if _may_start(each.job)]):
+        calls = [each for each in calls if each.job._is_open]
+        starting = {each.job._delivery for each in calls}
+        for job in jobs:
+            job._is_left_out = job._delivery not in starting
+        if not calls:
             return None
         if len(jobs) == 1:
             batch.retry_on = jobs[0]._delivery.retry_on = task._rules.retry_on

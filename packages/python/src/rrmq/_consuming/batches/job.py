@@ -20,6 +20,9 @@ from ..job import UNCHANGED, BaseJob
 class BaseBatchJob(BaseJob[Body]):
     """Any thread may settle a job. The outcome is sent in the background, and only the first one counts."""
 
+    # Whether a batch task has kept the job from its function.
+    _is_left_out = False
+
     def __init__(self, host: StepHost[Consumer], delivery: Delivery) -> None:
         super().__init__(host, delivery)
         # A batch has no durable steps, even if another handler has recorded some.
@@ -53,6 +56,10 @@ class BaseBatchJob(BaseJob[Body]):
     @property
     def _is_open(self) -> bool:
         return not (self._delivery.is_decided or self._delivery.is_interrupted)
+
+    @property
+    def _may_ack_late(self) -> bool:
+        return super()._may_ack_late and not self._is_left_out
 
     def _settle_failure(self, kind: Kind, reason: BaseException | str | None, fields: dict[str, int]) -> None:
         self._check_process()
