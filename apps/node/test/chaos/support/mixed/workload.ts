@@ -34,6 +34,8 @@ const EXCLUDED: Partial<Record<V1EndpointName, string>> = {
   addMember: 'The workload keeps three fixed nodes. e2e/join.test.ts adds members under load.',
   removeMembers:
     'The workload keeps three fixed nodes. e2e/join.test.ts removes members under load.',
+  addChildren: 'chaos/fan-out-storm.test.ts publishes children while it kills nodes.',
+  listChildren: 'chaos/fan-out-storm.test.ts reads their outcomes while it kills nodes.',
 };
 
 const FAULTS = [
