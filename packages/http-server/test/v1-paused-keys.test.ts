@@ -93,6 +93,17 @@ describe('a paused key', () => {
     expect((settled as { paused?: true }[]).map(({ paused }) => paused)).toEqual(expected);
   });
 
+  it('or topic does not change the response to a repeated extension', async () => {
+    await using t = await JobCalls.start();
+    await t.publish({ key: 'acme' });
+    const tokens = [await t.lease()];
+    const extend = () =>
+      t.ok('POST', 'topics/orders/extend', { tokens }, { 'Idempotency-Key': 'one' });
+    const original = await extend();
+    await t.ok('POST', 'topics/orders/pause', { key: 'acme' });
+    expect(await extend()).toEqual(original);
+  });
+
   it.each([
     { key: '' },
     { key: null },

@@ -46,7 +46,7 @@ function settle(call: Call, topic: string, body: SettleBody, path?: ''): MaybeRe
       workers.settled(call, topic, settlements, settled);
       return jsonTextReply(
         200,
-        `{"settled":${settledText({ topic, tokens: tokensOf(body) }, settled, queue)}}`,
+        `{"settled":${settledText({ topic, tokens: tokensOf(body) }, settled, call)}}`,
       );
     }),
   );
@@ -59,8 +59,10 @@ function settle(call: Call, topic: string, body: SettleBody, path?: ''): MaybeRe
 export function settledText(
   { topic, tokens }: { readonly topic: string; readonly tokens: readonly string[] },
   settled: readonly Settled[],
-  queue: QueueView,
+  { node: { queue }, idempotencyKey }: Call,
 ): string {
+  // A repeated request must get its original response, but a pause can begin or end in between.
+  const reportsPauses = idempotencyKey === undefined;
   let text = '';
   let next = 0;
   for (const token of tokens) {
@@ -73,7 +75,8 @@ export function settledText(
       while (next < end && resultFieldsText(settled[next], queue) === fields);
       const count = next - first === 1 ? '' : `,"count":${next - first}`;
       const isExtended = result?.ok === true && result.leaseExpiresAt !== undefined;
-      const paused = isExtended && isPaused(queue, topic, token) ? ',"paused":true' : '';
+      const paused =
+        isExtended && reportsPauses && isPaused(queue, topic, token) ? ',"paused":true' : '';
       text += `${text === '' ? '' : ','}{"token":"${token}"${count}${fields}${paused}}`;
     }
   }
