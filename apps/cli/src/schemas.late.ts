@@ -1,5 +1,5 @@
 /** The parts of the contract that need Zod. Only the commands that use them load them. */
-export { v1Endpoints } from '@rrmq/contract';
+export { BackupDecoder, v1Endpoints } from '@rrmq/contract';
 export {
   describeIssue,
   findIssue,

@@ -1,9 +1,9 @@
 // Reads a backup for the commands that check or restore it.
 import { type BackupSummary, BackupVerifier, RrmqError } from '@rrmq/client';
-import { BackupDecoder } from '@rrmq/contract';
 import { Failure, exitCodes } from '../../failure.ts';
 import { describeError } from '../../hints.ts';
 import { type Io, reasonOf, toBytes } from '../../io.ts';
+import { BackupDecoder } from '../../schemas.late.ts';
 import { Progress, countingBytes } from '../../terminal/progress.ts';
 import { inputName } from '../publish/input.ts';
 import { type OpenedBackup, openBackup } from './locations.ts';
