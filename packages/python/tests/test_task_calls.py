@@ -187,7 +187,11 @@ def test_on_dead_names_the_arguments_whose_positions_a_decorator_cannot_shift(of
     def with_other_names(number: int, text: str) -> None:
         send(number, text, session="session")
 
-    wrappers: list[Callable[..., None]] = [with_own_parameters, with_keyword, with_other_names]
+    @wraps(send)
+    def with_option(order: int, note: str, *, trace: bool = False) -> None:
+        send(order, note, session="session")
+
+    wrappers: list[Callable[..., None]] = [with_own_parameters, with_keyword, with_other_names, with_option]
     tasks = [offline.task(name=f"task-{at}", on_dead=dead.append)(each) for at, each in enumerate(wrappers)]
     with eager(propagate=False):
         for task in tasks:
@@ -195,4 +199,5 @@ def test_on_dead_names_the_arguments_whose_positions_a_decorator_cannot_shift(of
     assert [each.arguments for each in dead] == [
         *[{"order": 42, "note": "late", "copies": 1}] * 2,
         {"number": 42, "text": "late"},
+        {"order": 42, "note": "late", "copies": 1, "trace": False},
     ]

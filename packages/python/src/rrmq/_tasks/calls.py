@@ -52,8 +52,9 @@ def name_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
     outer = recall_signature(task.target, follow_wrapped=False)
     if all(each.kind is not each.VAR_POSITIONAL for each in outer.parameters.values()):
         named = _name_positions(outer, args)
-        # A parameter with another name may replace any default of the function.
-        defaults = _name_positions(inner, ()) if named.keys() <= inner.parameters.keys() else {}
+        positional = {name for name, each in outer.parameters.items() if each.kind < each.VAR_POSITIONAL}
+        # A positional parameter with another name may replace any default of the function.
+        defaults = _name_positions(inner, ()) if positional <= inner.parameters.keys() else {}
         return {**defaults, **named, **kwargs}
     # An argument that a decorator supplies can shift the positions, unless it is keyword-only.
     keywords = {name: None for name, each in inner.parameters.items() if each.kind is each.KEYWORD_ONLY}
