@@ -1,4 +1,4 @@
-# Runs the long tests with fresh seeds. CONTRIBUTING.md describes how to reproduce a failure.
+# Runs the long tests with fresh seeds. docs/internals/testing.md describes how to reproduce a failure.
 name: Nightly
 
 on:
