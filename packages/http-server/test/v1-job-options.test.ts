@@ -261,6 +261,23 @@ describe('the settings for failed jobs', () => {
     );
   });
 
+  it.each([
+    [{ maxCrashes: 3 }, {}, FEATURES.unreportedCrashes, true],
+    [{}, { maxCrashes: 3 }, FEATURES.unreportedCrashes, true],
+    [{}, {}, FEATURES.unreportedCrashes, undefined],
+    [{ maxCrashes: 3 }, {}, FEATURES.unreportedCrashes - 1, undefined],
+  ])(
+    'tell a worker whether an unreported crash counts, for the topic %j and the job %j at version %i',
+    async (settings, options, version, counts) => {
+      await using t = await JobCalls.start(settings, {}, version);
+      await t.publish(options);
+      const received = await t.ok('POST', `${ORDERS}/receive`, {}, { Prefer: 'fetch=ahead' });
+      expect(received['countsUnreportedCrashes']).toBe(counts);
+      await t.advance(60_000);
+      expect((await t.get(JOB))['crashes']).toBe(counts && 1);
+    },
+  );
+
   it('are refused by an older cluster, like the other options of their version', async () => {
     await using t = await JobCalls.start({}, {}, FEATURES.deadRetention - 1);
     await t.publish();

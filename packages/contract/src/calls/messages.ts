@@ -41,7 +41,7 @@ export const droppedResultField = [
 
 export const crashesField = [
   integer.exactOptional(),
-  'Number of expired leases that counted toward `maxCrashes` instead of `failures`. Omitted if it is 0.',
+  'Number of expired leases that counted toward `maxCrashes` instead of `failures`. With a limit of 3 or more, the job may only have been prefetched when the first one expired. Omitted if it is 0.',
 ] as const;
 
 /** Fields shared by peeked and delivered messages. */

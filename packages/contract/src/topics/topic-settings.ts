@@ -90,7 +90,7 @@ export const TOPIC_SETTINGS = {
     flag: '--max-crashes',
     help: `Number of expired leases before a job is dead-lettered, 1 to ${FAILURES_MAX} (default: they count as failures)`,
     description:
-      'Number of crashes after which a message becomes a dead letter. A crash is the expiry of a lease whose job had started. If this is set, crashes do not count toward `maxFailures`.',
+      'Number of crashes after which a message becomes a dead letter. A crash is the expiry of a lease whose job had started. With a limit of 3 or more, the first crash also counts if the job was only prefetched. If this is set, crashes do not count toward `maxFailures`.',
   },
   'backoff.initialMs': {
     kind: 'duration',

@@ -14,7 +14,7 @@ export interface FailureEvent {
 export interface DeliveryHistory {
   readonly deliveries: number;
   readonly failures: number;
-  /** Number of expired leases that `maxCrashes` has kept out of `failures`. It is absent while it is 0. */
+  /** Number of expired leases that have counted toward `maxCrashes`. It is absent while it is 0. */
   readonly crashes?: number;
   /** The most recent failures, oldest first. At most `HISTORY_MAX` are kept. */
   readonly events: readonly FailureEvent[];

@@ -287,8 +287,24 @@ export function expireLease(state: ReferenceState, target: HeldInTopic): void {
   if (status.state !== 'leased') return;
   if (status.lease.ack !== undefined) completeOrDefer(state, target, status.lease.ack);
   else if (status.lease.isDeferred) deadLetterOrDefer(state, target);
-  else if (status.lease.prefetched) requeue(state, target, { state: 'ready' });
+  else if (status.lease.prefetched) expirePrefetched(state, target);
   else fail(state, target, { at: state.at, kind: 'lease-expired', reason: '' }, { state: 'ready' });
+}
+
+/** Counts a first crash if the job then has at least two left, unless its worker must report every start. */
+function expirePrefetched(state: ReferenceState, target: HeldInTopic): void {
+  const { topic, held } = target;
+  if (has(state, 'unreportedCrashes') && !held.crashes) {
+    if (topic.usesJobs) charge(state, topic, held);
+    const { maxCrashes = 0, dedupUntil } = { ...topic.settings, ...held.message.job };
+    if (maxCrashes - 1 >= 2 && dedupUntil !== 'started') {
+      const reason =
+        'The lease expired before the worker reported a start, so the job may not have run.';
+      note(held, { at: state.at, kind: 'lease-expired', reason });
+      held.crashes = 1;
+    }
+  }
+  requeue(state, target, { state: 'ready' });
 }
 
 function fail(

@@ -34,6 +34,88 @@ describeRules('crashes', (start) => {
   });
 });
 
+function crashUnreported(t: Script): void {
+  t.receive(1, { leaseMs: 1000, prefetch: true });
+  t.pass(1000).advance();
+}
+
+describeRules('unreported crashes', (start) => {
+  it('counts one toward the limit, but not as a failure, and says so in the history', async () => {
+    const t = await start({ maxFailures: 1, maxCrashes: 3 });
+    t.publish('a');
+    crashUnreported(t);
+    expect(t.message('a')).toMatchObject({
+      state: 'ready',
+      failures: 0,
+      crashes: 1,
+      history: [{ kind: 'lease-expired', reason: expect.stringContaining('may not have run') }],
+    });
+    expect(t.stats().failed).toBe(0);
+    crash(t);
+    expect(t.message('a')).toMatchObject({ state: 'ready', crashes: 2 });
+    crash(t);
+    expect(t.message('a')).toMatchObject({ state: 'dead', crashes: 3 });
+  });
+
+  it('counts only a first crash, so that a job never dies without having started', async () => {
+    const t = await start({ maxCrashes: 3 });
+    t.publish('a');
+    for (let i = 0; i < 4; i += 1) crashUnreported(t);
+    expect(t.message('a')).toMatchObject({ state: 'ready', crashes: 1, history: [{}] });
+    crash(t);
+    crashUnreported(t);
+    expect(t.message('a')).toMatchObject({ state: 'ready', crashes: 2 });
+  });
+
+  it.each([
+    [{}, {}, undefined],
+    [{ maxCrashes: 1 }, {}, undefined],
+    [{ maxCrashes: 2 }, {}, undefined],
+    [{ maxCrashes: 3 }, { maxCrashes: 2 }, undefined],
+    [{ maxCrashes: 3 }, { dedupUntil: 'started' }, undefined],
+    [{ maxCrashes: 3 }, { dedupUntil: 'finished' }, 1],
+    [{ maxCrashes: 1 }, { maxCrashes: 3 }, 1],
+    [{}, { maxCrashes: 3 }, 1],
+  ] as const)('with %j on the topic and %j on the job, counts %s', async (topic, job, crashes) => {
+    const t = await start(topic);
+    t.publish({ text: 'a', dedupId: 'd', job: { maxFailures: 1, ...job } });
+    crashUnreported(t);
+    expect([t.message('a').state, t.message('a').crashes]).toEqual(['ready', crashes]);
+  });
+
+  it('counts one after a failure, and again after a redrive', async () => {
+    const t = await start({ maxCrashes: 3 });
+    t.publish('a');
+    t.receive();
+    t.nack('a');
+    t.pass(60_000).advance();
+    crashUnreported(t);
+    expect(t.message('a')).toMatchObject({ failures: 1, crashes: 1 });
+    t.receive();
+    t.reject('a');
+    t.run({ kind: 'redrive', topic: 't' });
+    crashUnreported(t);
+    expect(t.message('a')).toMatchObject({ state: 'ready', failures: 0, crashes: 1 });
+  });
+
+  it('keeps a job alive if its limit is lowered to 1 while it is prefetched', async () => {
+    const t = await start({ maxCrashes: 3 });
+    t.publish('a');
+    t.receive(1, { leaseMs: 1000, prefetch: true });
+    t.update({ maxCrashes: 1 });
+    t.pass(1000).advance();
+    expect([t.message('a').state, t.message('a').crashes]).toEqual(['ready', undefined]);
+  });
+
+  it('takes the crash back if the worker extends the lease late', async () => {
+    const t = await start({ maxCrashes: 3, lateAcks: true });
+    t.publish('a');
+    crashUnreported(t);
+    t.settle({ action: 'extend', token: t.delivery('a').token });
+    expect([t.message('a').state, t.message('a').crashes]).toEqual(['leased', undefined]);
+  });
+});
+
 describeRules('dead-letter retention', (start) => {
   it('removes the letters that died first, also from before the setting', async () => {
     const t = await start();

@@ -28,6 +28,7 @@ export const FEATURE_SCRIPTS: readonly RuleScript[] = [
   withFeature('expiredAcks', 'acks after the leases have expired'),
   withFeature('freedDedupIds', 'the dedup IDs of jobs that will never run'),
   withFeature('successorJobs', 'a follow-up message with the dedup ID of its own job'),
+  withFeature('unreportedCrashes', 'an expired prefetch under a crash limit'),
   {
     name: 'a restore of a dropped result',
     version: FEATURES.droppedResults,

@@ -72,6 +72,17 @@ export const MESSAGE_SCRIPTS: readonly RuleScript[] = [
     },
   },
   {
+    name: 'an expired prefetch under a crash limit',
+    version: 26,
+    play(t) {
+      t.create('t', { maxCrashes: 3 });
+      t.publish('a');
+      t.receive(1, { leaseMs: 1000, prefetch: true });
+      t.pass(1000).advance();
+      t.receive(1);
+    },
+  },
+  {
     name: 'the dedup IDs of jobs that will never run',
     version: 24,
     play(t) {

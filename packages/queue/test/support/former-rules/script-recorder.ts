@@ -23,6 +23,7 @@ const RELEASES: readonly { readonly commit: string; readonly version: number }[]
   { commit: '75e43d2f', version: 23 },
   { commit: 'ed605ca7', version: 24 },
   { commit: '25876392', version: 25 },
+  { commit: '7361d766', version: 26 },
 ];
 
 /** The working tree defines the newest version until a release has it. */
