@@ -11,9 +11,6 @@ from importlib import import_module
 from pathlib import Path
 
 import rrmq
-import rrmq._consuming.consumer
-
-rrmq._consuming.consumer.POLL_SECONDS = 0.05
 
 
 def note(job: rrmq.Job | rrmq.AsyncJob) -> None:

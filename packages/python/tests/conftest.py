@@ -41,12 +41,6 @@ def redis_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
             server.kill()
 
 
-@pytest.fixture(autouse=True)
-def short_polls(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Lets workers stop sooner. The tests that start worker processes use the default."""
-    monkeypatch.setattr("rrmq._consuming.consumer.POLL_SECONDS", 0.05)
-
-
 @pytest.fixture
 def anyio_backend() -> str:
     return "asyncio"

@@ -11,10 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import rrmq
-import rrmq._consuming.consumer
 from rrmq._consuming.settler import Settler
-
-rrmq._consuming.consumer.POLL_SECONDS = 0.05
 
 TIMEOUT_SECONDS = 0.5
 # The loop also ends if a failed test leaves it behind.

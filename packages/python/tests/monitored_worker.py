@@ -12,9 +12,7 @@ from typing import Any
 from cluster import TIMEOUT, until
 
 import rrmq
-import rrmq._consuming.consumer
 
-rrmq._consuming.consumer.POLL_SECONDS = 0.05
 program, kind, url, name = sys.argv[1:5]
 topic = rrmq.connect(url).topic(name)
 

@@ -15,10 +15,7 @@ from rrmq._platform.http import Response
 from rrmq._transport.transport import Transport
 
 
-def test_a_batch_goes_to_slots_that_became_free_during_a_poll(
-    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("rrmq._consuming.consumer.POLL_SECONDS", 1.0)
+def test_a_batch_goes_to_slots_that_became_free_during_a_poll(cluster: Cluster, topic: rrmq.Topic) -> None:
     gates = [threading.Event(), threading.Event()]
     started: list[tuple[str, int]] = []
 

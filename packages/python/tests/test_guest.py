@@ -21,7 +21,6 @@ from rrmq._common.json import Unparsed, parse_response
 HEAD = """
 import asyncio, multiprocessing, os, signal, sys, threading, time, rrmq
 from concurrent.futures import ProcessPoolExecutor
-rrmq._consuming.consumer.POLL_SECONDS = 0.05
 client = rrmq.connect(sys.argv[1])
 topic, async_topic = client.topic(sys.argv[2]), rrmq.connect_async(sys.argv[1]).topic(sys.argv[2])
 seen = []

@@ -9,21 +9,23 @@ from cluster import until
 
 import rrmq
 from rrmq._consuming.receiver import Receiver
+from rrmq._transport.transport import Transport
 
 JOBS = 12
 
 
+@pytest.mark.parametrize("is_canceled", [False, True])
 def test_a_response_in_flight_does_not_overtake_released_jobs(
-    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, is_canceled: bool
 ) -> None:
-    receive = Receiver._send
+    attempt = Transport._attempt
     is_held = threading.Event()
     is_resumed = threading.Event()
     started: list[int] = []
 
     async def receive_slowly(*arguments: Any) -> Any:
-        response = await receive(*arguments)
-        if started and response[0]:
+        response = await attempt(*arguments)
+        if started and b'"token"' in response.content:
             is_held.set()
             await asyncio.to_thread(is_resumed.wait, 60)
         return response
@@ -33,7 +35,9 @@ def test_a_response_in_flight_does_not_overtake_released_jobs(
         if job.body == 1:
             is_resumed.wait(60)
 
-    monkeypatch.setattr(Receiver, "_send", receive_slowly)
+    monkeypatch.setattr(Transport, "_attempt", receive_slowly)
+    if not is_canceled:
+        monkeypatch.setattr(Receiver, "withdraw", lambda _: None)
     topic.publish_many(list(range(JOBS)))
     with topic.start(handle, concurrency=1, prefetch=4) as worker:
         until(is_held.is_set)

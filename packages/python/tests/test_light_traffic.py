@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
 from time import monotonic
+from typing import Any
 
 import httpx
 import pytest
@@ -22,6 +23,10 @@ class Relay:
         self.url = ""
         self.sent: list[bytes] = []
         self.stalls_at_interims = False
+        self.removes_preferences = False
+        # While this is set, the responses that have jobs wait for it.
+        self.gate: asyncio.Event | None = None
+        self.responses: list[bytes] = []
 
     def count(self, text: bytes) -> int:
         return sum(text in each for each in self.sent)
@@ -32,9 +37,14 @@ class Relay:
                 while data := await source.read(65536):
                     if source is reader:
                         self.sent.append(data)
+                        data = data.replace(b"Prefer:", b"Unused:") if self.removes_preferences else data
                     elif self.stalls_at_interims and data.startswith(b"HTTP/1.1 102"):
                         await source.read()
                         break
+                    else:
+                        self.responses.append(data)
+                        if self.gate and b'"token"' in data:
+                            await self.gate.wait()
                     sink.write(data)
             sink.close()
 
@@ -43,8 +53,7 @@ class Relay:
 
 
 @pytest.fixture
-async def relay(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Relay]:
-    monkeypatch.setattr("rrmq._consuming.consumer.POLL_SECONDS", 1.0)
+async def relay(cluster: Cluster) -> AsyncIterator[Relay]:
     relay = Relay(until(cluster.find_leader))
     server = await asyncio.start_server(relay.accept, "127.0.0.1", 0)
     relay.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
@@ -109,3 +118,49 @@ async def test_a_worker_stops_asking_if_a_proxy_mishandles_interim_responses(
         client.topic(async_topic.name).start(handle, lease=3600)
         assert await async_topic.publish_and_wait(1, timeout=TIMEOUT) == "done"
     assert relay.count(b"rrmq-hold") == 1
+
+
+async def ignore(_: object) -> None: ...
+
+
+@pytest.mark.parametrize("action", ["stop", "pause", "close"])
+@pytest.mark.parametrize("settings", [{}, {"rate": {"limit": 1000, "periodMs": 1000}}])
+async def test_a_worker_cancels_its_poll_instead_of_waiting_for_a_response(
+    cluster: Cluster, relay: Relay, monkeypatch: pytest.MonkeyPatch, action: str, settings: dict[str, Any]
+) -> None:
+    monkeypatch.setattr("rrmq._consuming.consumer.POLL_SECONDS", 20)
+    async with rrmq.connect_async(relay.url) as client:
+        worker = client.topic(cluster.create_topic(**settings)).start(ignore)
+        await wait_until(lambda: relay.count(b'"waitMs":20000'))
+        relay.responses.clear()
+        await getattr(client if action == "close" else worker, action)()
+        assert relay.count(b"lease=none") == len(relay.responses) == 1
+
+
+async def test_a_stopping_worker_gives_back_the_jobs_of_a_response_that_is_on_its_way(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic, relay: Relay
+) -> None:
+    relay.gate = asyncio.Event()
+    async with rrmq.connect_async(relay.url) as client:
+        worker = client.topic(async_topic.name).start(ignore, lease=3600)
+        await wait_until(lambda: relay.count(b"rrmq-hold"))
+        id = (await async_topic.publish(1)).id
+        await wait_until(lambda: any(b'"token"' in each for each in relay.responses))
+        await worker.stop()
+    relay.gate.set()
+    assert cluster.wait_for_state(async_topic.name, id, "ready")["failures"] == 0
+
+
+async def test_a_stopping_worker_awaits_its_poll_if_a_proxy_removes_the_preferences(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic, relay: Relay
+) -> None:
+    relay.gate, relay.removes_preferences = asyncio.Event(), True
+    async with rrmq.connect_async(relay.url) as client:
+        worker = client.topic(async_topic.name).start(ignore, lease=3600)
+        await wait_until(lambda: relay.count(b"rrmq-hold"))
+        id = (await async_topic.publish(1)).id
+        await wait_until(lambda: any(b'"token"' in each for each in relay.responses))
+        await worker.stop(wait=False)
+        await asyncio.sleep(0.1)
+        relay.gate.set()
+    assert cluster.wait_for_state(async_topic.name, id, "ready")["failures"] == 0

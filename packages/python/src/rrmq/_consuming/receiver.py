@@ -4,9 +4,11 @@ import asyncio
 import json
 import math
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from time import monotonic
+from typing import TypeVar
 
 from .._common.durations import to_ms
 from .._common.json import Json
@@ -21,6 +23,8 @@ from .leases import Leases
 from .settler import Settler, encode_list, expand_results
 from .slots import Slots
 
+T = TypeVar("T")
+
 # The time between the interim responses of a held request. A shorter poll would time out between them.
 HOLD_SECONDS = 1
 # Requests for free slots overlap so that a slot waits about this long for the next request.
@@ -34,7 +38,7 @@ OVERDUE_SECONDS = 0.25
 
 
 class _Unwanted(Exception):
-    """Cancels a held request, because it no longer describes the room that the worker has."""
+    """Cancels a waiting request, because it no longer describes the room that the worker has."""
 
 
 @dataclass(eq=False, slots=True)
@@ -54,10 +58,26 @@ class _Poll:
     started_at: float = field(default_factory=monotonic)
     # The earliest job that was released during the request, which its response must not skip.
     released_id: str | None = None
+    # Whether the worker has stopped or paused since the request was planned.
+    is_withdrawn: bool = False
+    # Whether the request's task is in `await_unless_withdrawn`.
+    is_cancelable: bool = False
 
     @property
     def may_wait(self) -> bool:
         return self.wait > 0 or self.may_hold
+
+    async def await_unless_withdrawn(self, work: Awaitable[T]) -> T:
+        """Raises `_Unwanted` if `Receiver.withdraw` cancels the work."""
+        self.is_cancelable = True
+        try:
+            return await work
+        except asyncio.CancelledError:
+            if self.is_cancelable:
+                raise
+            raise _Unwanted from None
+        finally:
+            self.is_cancelable = False
 
 
 class Receiver:
@@ -99,6 +119,8 @@ class Receiver:
         self._gets_interims = False
         # Whether the last response emptied the topic with a few jobs, so that prefetching would gain nothing.
         self._is_quiet = False
+        self._has_response = False
+        # Whether the last response had the topic's lease, which shows that the `Prefer` header arrives.
         self._is_lease_reported = False
         self._is_outage_logged = False
 
@@ -129,7 +151,8 @@ class Receiver:
             if longest <= 0:
                 return
         has_turn = share is not None and share.has_turn
-        may_wait = not has_turn and self._find_waiting() is None
+        # The first request does not wait, because its response shows whether a request can be canceled.
+        may_wait = self._has_response and not has_turn and self._find_waiting() is None
         may_hold = may_wait and wait >= HOLD_SECONDS and not self.is_limited
         may_overlap = self._count_polls_max() > 1
         may_carry = self._gets_interims if may_hold else may_overlap or has_turn
@@ -137,6 +160,14 @@ class Receiver:
         # A long poll would delay the results of the acks, but a held request reports them at once.
         poll = _Poll(wanted, slots, acks, longest if may_wait and not acks else 0, may_hold)
         self._polls[poll] = asyncio.create_task(self._run(poll, wait))
+
+    def withdraw(self) -> None:
+        """Cancels the requests that only wait. Call it again once a request's acks have been confirmed."""
+        for poll, task in self._polls.items():
+            poll.is_withdrawn = True
+            if poll.is_cancelable and not poll.acks:
+                poll.is_cancelable = False
+                task.cancel()
 
     def keep_order(self, released: Delivery) -> None:
         """Keeps later jobs from overtaking one that is being released. Pass the earliest job last."""
@@ -212,7 +243,9 @@ class Receiver:
             if not self._is_outage_logged and error.code != "paused":
                 log.warning("Cannot receive from %r, and will keep trying: %s", self._topic, error)
                 self._is_outage_logged = True
-            await asyncio.sleep(wait / 2)
+            if not poll.is_withdrawn:
+                with suppress(_Unwanted):
+                    await poll.await_unless_withdrawn(asyncio.sleep(wait / 2))
 
     async def _receive(self, poll: _Poll, wait: float) -> None:
         size = self._slots.prefetch_size
@@ -221,6 +254,8 @@ class Receiver:
         if needs_settings:
             # The worker's room may have changed in the meantime, so the next request asks for the jobs.
             return size.note_round_trip(monotonic() - poll.started_at)
+        if poll.is_withdrawn:
+            return
         wanted = poll.wanted
         slots = poll.slots
         options = {"max": wanted, "waitMs": to_ms(poll.wait), **self._slots.receive_fields}
@@ -247,9 +282,10 @@ class Receiver:
             preferences = f"return=minimal, bodies=raw, fetch=ahead, slots={slots}, poll={poll.id}"
             if self._leases.timeout_preference:
                 preferences += f", {self._leases.timeout_preference}"
-            deliveries, reply = await self._send(
-                body, preferences, wait, on_interim if poll.may_hold else None
-            )
+            sending = self._send(body, preferences, wait, on_interim if poll.may_hold else None)
+            # Without the `Prefer` header, the jobs of a discarded response would stay leased.
+            may_cancel = poll.may_wait and self._is_lease_reported
+            deliveries, reply = await (poll.await_unless_withdrawn(sending) if may_cancel else sending)
         except _Unwanted:
             # The next request of the lane makes the node release any jobs that were on their way.
             deliveries, _ = await self._send(encode({"waitMs": 0}), "lease=none, fetch=ahead", wait, None)
@@ -263,6 +299,7 @@ class Receiver:
         self._is_quiet = len(deliveries) < min(poll.wanted, poll.slots + 1)
         self._deliver(poll, deliveries)
         self._end_turn(is_topic_empty=not self._was_full)
+        self._has_response = True
         self._is_lease_reported = "leaseMs" in reply
         if self._is_lease_reported:
             self._leases.follow_topic(reply["leaseMs"])
