@@ -1,4 +1,4 @@
-// Applies the rule for jobs that have been ready for too long. See `docs/operate/problems.md`.
+// Applies the rule for jobs that have been ready for too long. See `docs/internals/problems.md`.
 import { type Diagnosis, durationText } from '@rrmq/contract/internal';
 import { toWallTime } from '@rrmq/queue/internal';
 import { findJobId } from '../json/job-ids.ts';

@@ -1,4 +1,4 @@
-// Applies the rule for jobs whose steps do not match their handler. See `docs/operate/problems.md`.
+// Applies the rule for jobs whose steps do not match their handler. See `docs/internals/problems.md`.
 import type { TopicFailures } from '@rrmq/queue/internal';
 import { toJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';

@@ -1,5 +1,5 @@
 /**
- * Records what an application has done, and applies the rules of `docs/operate/problems.md` to it.
+ * Records what an application has done, and applies the rules of `docs/internals/problems.md` to it.
  *
  * An application knows only roughly when the cluster learns of an outcome, and a crash can lose one.
  * The table is therefore applied to the best and the worst reading of the ledger. A problem is

@@ -1,4 +1,4 @@
-/** Counts the notices of a generated workload by the rules in `docs/operate/problems.md`. */
+/** Counts the notices of a generated workload by the rules in `docs/internals/problems.md`. */
 import type { ReplaceableNode } from '@rrmq/test-support/replaceable-node';
 import type { ClusterProblem } from '../../../src/client.ts';
 
