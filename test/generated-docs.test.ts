@@ -6,7 +6,7 @@ import { openApiDocument } from '../packages/contract/src/openapi/document.ts';
 import { cliPages, cliSections, nodeSections } from './generated-docs/commands.ts';
 import { limitSections } from './generated-docs/limits.ts';
 import { table } from './generated-docs/markdown.ts';
-import { NOTICE, renderReferencePages } from './generated-docs/pages.ts';
+import { HTTP_FOLDER, NOTICE, renderHttpReference } from './generated-docs/pages.ts';
 import { settingSections } from './generated-docs/settings.ts';
 import { EVENT_STREAMS, JOB_IDS, shareNote } from './generated-docs/shared-notes.ts';
 import { read, root } from './repository-files.ts';
@@ -17,7 +17,8 @@ const FIX = 'run pnpm docs:api';
 /** Strips the whitespace, escapes and table rules that the formatter changes. */
 const bare = (text: string): string => text.replaceAll(/[\s\\]+|-{3,}/g, '');
 
-const httpPages = shareNote(renderReferencePages(openApiDocument('')), EVENT_STREAMS);
+const httpReference = renderHttpReference(openApiDocument(''));
+const httpPages = shareNote(httpReference.pages, EVENT_STREAMS);
 
 /** Lists each page of the HTTP reference with the first sentence of its introduction. */
 const httpIndex = Array.from(httpPages, ([file, text]) => {
@@ -26,7 +27,7 @@ const httpIndex = Array.from(httpPages, ([file, text]) => {
 });
 
 const folders = Object.entries({
-  'docs/reference/http-api': httpPages,
+  [HTTP_FOLDER]: httpPages,
   'docs/reference/cli': shareNote(
     new Map(
       Array.from(cliPages, ([file, blocks]) => [file, `${[NOTICE, ...blocks].join('\n\n')}\n`]),
@@ -50,6 +51,12 @@ describe.each(folders)('%s', (folder, pages) => {
   it.each([...pages])(`%s is up to date (${FIX})`, (file, text) => {
     expect(bare(read(`${folder}/${file}`))).toBe(bare(text));
   });
+});
+
+it(`the SDK protocol is up to date (${FIX})`, () => {
+  const page = 'docs/internals/sdk-protocol.md';
+  if (IS_UPDATE) writeFileSync(join(root, page), httpReference.sdkProtocol);
+  expect(bare(read(page))).toBe(bare(httpReference.sdkProtocol));
 });
 
 const SECTION = /(<!-- `pnpm docs:api` generates the section "([\w-]+)".*-->)[^]*?(<!-- End.*-->)/g;

@@ -3,7 +3,7 @@ import { pathOf } from '../../apps/cli/src/command.ts';
 import type { Io } from '../../apps/cli/src/io.ts';
 import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
 import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
-import { type Row, anchorOf, rowTable, table } from './markdown.ts';
+import { type Row, anchorOf, fenced, rowTables, table } from './markdown.ts';
 import { SharedRows, type SharedSection } from './shared-rows.ts';
 
 type Command = ReturnType<typeof buildCli>;
@@ -56,8 +56,6 @@ const toMarkdown = (text: string): string =>
     })
     .join('');
 
-const fenced = (language: string, code: string): string => `\`\`\`${language}\n${code}\n\`\`\``;
-
 const listCommands = (command: Command): Command[] =>
   command.commands.filter((each) => command.createHelp().visibleCommands(command).includes(each));
 
@@ -68,6 +66,19 @@ function readNotes(command: Command): string[] {
   command.outputHelp();
   const notes = help.slice(command.helpInformation().length);
   return notes.split(/\n\n/).flatMap((each) => each.replaceAll(/^\n|\n$/g, '') || []);
+}
+
+/** Checks whether an example shows more than the usage and the table: quoting, a pipe, or options that work together. */
+const isInstructive = (example: string): boolean =>
+  /['"|<>#:]/.test(example) || example.split(' -').length > 2;
+
+/** Keeps the instructive examples of a note, after the first one, which shows the usual call. */
+function selectExamples(note: string): string[] {
+  const [heading, ...examples] = note.split(/\n(?= {2}\$ )/);
+  if (heading !== 'Examples:') return [note];
+  if (!examples.some(isInstructive)) return [];
+  const kept = examples.filter((example, index) => index === 0 || isInstructive(example));
+  return [[heading, ...kept].join('\n')];
 }
 
 /** Renders one paragraph of notes. Its indented lines are examples or aligned columns. */
@@ -87,6 +98,7 @@ function listOptions(command: Command, group?: string): Row[] {
   return command.options
     .filter(({ hidden, helpGroupHeading }) => !hidden && helpGroupHeading === group)
     .map((option) => ({
+      head: OPTION_HEAD,
       name: option.flags,
       cells: [toMarkdown(help.optionDescription(option))],
       isRequired: option.mandatory,
@@ -94,7 +106,7 @@ function listOptions(command: Command, group?: string): Row[] {
 }
 
 const renderOptions = (command: Command, group?: string): string[] =>
-  rowTable(OPTION_HEAD, listOptions(command, group));
+  rowTables(listOptions(command, group));
 
 /** Renders a command and its subcommands under a heading of the given level. */
 function renderCommand(
@@ -116,7 +128,7 @@ function renderCommand(
     ...(subcommands.length === 0 ? [fenced('text', help.commandUsage(command))] : []),
     ...(rows.length === 0 ? [] : [table(['Argument', 'Description'], rows)]),
     ...renderOwnOptions(command),
-    ...readNotes(command).flatMap(renderNote),
+    ...readNotes(command).flatMap(selectExamples).flatMap(renderNote),
     ...(capture === undefined ? [] : [`![Example output of ${path}](../../captures/${capture})`]),
     ...subcommands.flatMap((each) => renderCommand(each, level + 1, renderOwnOptions)),
   ];
@@ -137,16 +149,11 @@ function renderExitCodes(program: Command): string[] {
 const listAllOptions = (command: Command): Row[] =>
   listCommands(command).flatMap((each) => listOptions(each).concat(listAllOptions(each)));
 
-const linkTo = (title: string, file: string): string => `[${title}](${file}#${anchorOf(title)})`;
+const urlOf = (title: string, file: string): string => `${file}#${anchorOf(title)}`;
 
-/** Shortens a list of options that other sections describe, because those sections have the details. */
-function shortenList(block: string): string {
-  if (!block.startsWith('- `')) return block;
-  const link = linkTo('Filters', SHARED_FILE);
-  const allFilters = `${FILTERS.map((name) => `\`${name}\``).join(', ')} (see ${link})`;
-  const shortFlagsAndValues = /(?<=`)-\w, | [<[]\S+[>\]](?=`)/g;
-  return block.replace(allFilters, `All ${link}`).replaceAll(shortFlagsAndValues, '');
-}
+/** Reduces linked options to their long flags, because the linked sections have the details. */
+const shortenLinks = (block: string): string =>
+  block.startsWith('|') ? block : block.replaceAll(/(?<=`)-\w, | [<[]\S+[>\]](?=`)/g, '');
 
 function renderCliPages(): Map<string, string[]> {
   const shared = new SharedRows();
@@ -156,7 +163,7 @@ function renderCliPages(): Map<string, string[]> {
     '# Shared options',
     `${SHARED_SUMMARY}. The section for each command names the ones that apply to it. Every command also accepts the [global options](../cli.md#global-options).`,
     ...SHARED_SECTIONS.flatMap((section) =>
-      shared.renderShared(section, linkTo(section.title, SHARED_FILE), OPTION_HEAD, allRows),
+      shared.renderShared(section, urlOf(section.title, SHARED_FILE), allRows),
     ),
   ]);
   // Readers expect the options of a job at `rrmq publish`, although `rrmq schedule` is listed earlier.
@@ -165,8 +172,8 @@ function renderCliPages(): Map<string, string[]> {
     const file = `${command.name()}.md`;
     const renderOwnOptions = (each: Command): string[] =>
       shared
-        .render(linkTo(`\`${pathOf(each)}\``, file), OPTION_HEAD, listOptions(each))
-        .map(shortenList);
+        .render(urlOf(pathOf(each), file), listOptions(each), { subject: 'The command' })
+        .map(shortenLinks);
     pages.set(file, renderCommand(command, 1, renderOwnOptions));
   }
   return pages;

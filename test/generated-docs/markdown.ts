@@ -1,136 +1,74 @@
-import { errorCodes, isErrorCode } from '../../packages/contract/src/errors/error-codes.ts';
-import {
-  type ProblemCode,
-  isProblemCode,
-  problemCodes,
-} from '../../packages/contract/src/errors/problems.ts';
 import { nameOfRef } from '../../packages/contract/src/openapi/components.ts';
-import {
-  type Example,
-  capitalized,
-  examplesOf,
-  endpointsById,
-} from '../../packages/contract/src/openapi/examples.ts';
-import {
-  type JsonSchema,
-  type OpenApiDocument,
-  type Operation,
-  type Place,
-  placesOf,
+import { capitalized, endpointsById } from '../../packages/contract/src/openapi/examples.ts';
+import type {
+  JsonSchema,
+  OpenApiDocument,
+  Operation,
 } from '../../packages/contract/src/openapi/specification.ts';
 import { headers } from '../../packages/contract/src/schemas/headers.ts';
 
-/** Renders the OpenAPI document as Markdown, with endpoints grouped by tag and followed by the error codes. */
-export function markdownReference(document: OpenApiDocument): string {
-  const places = placesOf(document);
-  const { schemas } = document.components;
-  const chapters = document.tags.flatMap(({ name, description }) => [
-    `## ${headings[name] ?? name}`,
-    ...wrapped(description),
-    ...places
-      .filter(({ operation }) => operation.tags[0] === name)
-      .flatMap((place) => sectionOf(place, schemas, '###')),
-  ]);
-  return [...chapters, '## Error codes', ...errorTables()].join('\n\n');
-}
+export type Schemas = OpenApiDocument['components']['schemas'];
 
-/**
- * Headings that differ from their OpenAPI tag. The tags must not change, because client generators use them as class
- * names.
- */
-const headings: Readonly<Record<string, string>> = { Seed: 'Root API', Documents: 'OpenAPI' };
-
-type Schemas = OpenApiDocument['components']['schemas'];
-
-/** Parameters that the introduction explains once for all endpoints. Each maps to the anchor of its explanation. */
+/** Parameters that the overview explains once for all endpoints. Each maps to the anchor of its explanation. */
 const common: Readonly<Record<string, string>> = {
   'Idempotency-Key': 'retries-and-idempotency',
   timeoutMs: 'timeouts',
 };
-const COMMON_PARAMETERS = [...Object.keys(common), headers.timeoutMs];
+/** The overview explains each of the two other headers beside the parameter that it accompanies. */
+const COMMON_PARAMETERS = [...Object.keys(common), 'Idempotency-Age-Ms', headers.timeoutMs];
 
 /** A parameter, body field or option in a table. */
 export interface Row {
+  /** The headings of the table's columns. */
+  readonly head: readonly string[];
   readonly name: string;
   /** The cells that follow the name. */
   readonly cells: readonly string[];
   readonly isRequired?: boolean;
 }
 
-export const PARAMETER_HEAD = ['Parameter', 'In', 'Type', 'Description'];
+const QUERY_HEAD = ['Query parameter', 'Type', 'Description'];
+const HEADER_HEAD = ['Header', 'Type', 'Description'];
 const BODY_HEAD = ['Body field', 'Type', 'Description'];
 
-/** Renders a table, or nothing if there are no rows. */
-export function rowTable(head: readonly string[], rows: readonly Row[]): string[] {
-  const lines = rows.map(({ name, cells }) => [quoted(name)].concat(cells));
-  return rows.length === 0 ? [] : [table(head, lines)];
-}
-
-/** Renders the section for one endpoint. */
-export function sectionOf(
-  place: Place,
-  schemas: Schemas,
-  level: '##' | '###',
-  renderRows = rowTable,
-): string[] {
-  const { method, path, operation } = place;
-  const { operationId, summary, description = '' } = operation;
-  return [
-    `${level} ${titleOf(operationId)}`,
-    `\`${method} ${path}\``,
-    ...wrapped([summary, description].join(' ').trim()),
-    ...renderRows(PARAMETER_HEAD, parameterRows(operation, schemas)),
-    ...renderRows(BODY_HEAD, bodyRows(operation, schemas)),
-    ...commonParameters(operation),
-    ...examplesOf(operationId).flatMap((example) => exampleOf(place, example)),
-    ...errorList(operation),
-  ];
-}
+/** Renders one table for each kind of row. */
+export const rowTables = (rows: readonly Row[]): string[] =>
+  Array.from(new Set(rows.map(({ head }) => head)), (head) =>
+    table(
+      head,
+      rows
+        .filter((row) => row.head === head)
+        .map(({ name, cells }) => [quoted(name)].concat(cells)),
+    ),
+  );
 
 export function parameterRows({ parameters = [] }: Operation, schemas: Schemas): Row[] {
   return parameters
     .filter(({ name, in: where }) => where !== 'path' && !COMMON_PARAMETERS.includes(name))
     .map((parameter) => ({
+      head: parameter.in === 'header' ? HEADER_HEAD : QUERY_HEAD,
       name: parameter.name,
-      cells: [parameter.in, describeType(parameter.schema, schemas), parameter.description],
+      cells: [describeType(parameter.schema, schemas), parameter.description],
       isRequired: parameter.required === true,
     }));
+}
+
+/** Returns a link for each parameter of an operation that the overview explains. */
+export function linkCommonParameters({ parameters = [] }: Operation): string[] {
+  return Object.entries(common)
+    .filter(([name]) => parameters.some((each) => each.name === name))
+    .map(([name, anchor]) => `[${quoted(name)}](#${anchor})`);
 }
 
 /**
  * Returns the rows of the request body's fields. If the body is a union, they show only the last variant. For a
  * publish request, that is the single message rather than the batch.
  */
-function bodyRows({ requestBody }: Operation, schemas: Schemas): Row[] {
+export function bodyRows({ requestBody }: Operation, schemas: Schemas): Row[] {
   const schema = requestBody?.content['application/json']?.schema;
   if (schema === undefined) return [];
   const one = resolved(schema, schemas).anyOf?.at(-1) ?? schema;
   return fieldRows(one, schemas);
-}
-
-function commonParameters({ parameters = [] }: Operation): string[] {
-  const names = new Set(parameters.map(({ name }) => name));
-  const supported = Object.entries(common).filter(([name]) => names.has(name));
-  if (supported.length === 0) return [];
-  return [
-    `Supports ${supported.map(([name, anchor]) => `[\`${name}\`](#${anchor})`).join(' and ')}.`,
-  ];
-}
-
-function exampleOf(place: Place, example: Example): string[] {
-  const { title = '', answer, like, status } = example;
-  const head = title === '' ? [] : [title];
-  const call = ['```sh', curlOf(place, example), '```'].join('\n');
-  if (like !== undefined) {
-    const other = titleOf(like);
-    return [
-      ...head,
-      call,
-      `Returns ${status} with the same body as [${other}](#${anchorOf(other)}).`,
-    ];
-  }
-  if (answer === undefined) return [...head, call];
-  return [...head, call, ['```json', JSON.stringify(answer), '```'].join('\n')];
 }
 
 /** Returns a table row for each field. Nested fields are written `outer.inner`, and array item fields `list[].inner`. */
@@ -142,7 +80,8 @@ function fieldRows(schema: JsonSchema, schemas: Schemas, at = ''): Row[] {
     const words = `${isRequired ? '**Required.** ' : ''}${field.description ?? ''}`;
     // A referenced schema has its own table elsewhere, so its fields are not repeated.
     const inner = field.$ref === undefined ? innerRows(field, schemas, place) : [];
-    return [{ name: place, cells: [describeType(field, schemas), words], isRequired }, ...inner];
+    const cells = [describeType(field, schemas), words];
+    return [{ head: BODY_HEAD, name: place, cells, isRequired }, ...inner];
   });
 }
 
@@ -185,126 +124,12 @@ function describeRange({ minimum, maximum }: JsonSchema): string {
     : ` (${from} to ${maximum.toLocaleString('en')})`;
 }
 
-const quoted = (value: unknown): string => `\`${String(value)}\``;
+export const quoted = (value: unknown): string => `\`${String(value)}\``;
 const plural = (word: string): string => (word.startsWith('`') ? word : `${word}s`);
 
 /** Resolves a `$ref`, or returns the schema unchanged. */
 function resolved(schema: JsonSchema, schemas: Schemas): JsonSchema {
   return schema.$ref === undefined ? schema : (schemas[nameOfRef(schema.$ref)] ?? schema);
-}
-
-/** Base URL used in the examples. It is the address of the first node that `rrmq dev` starts. */
-const BASE = 'http://127.0.0.1:7001';
-/** Wider examples would scroll sideways. */
-const LINE_MAX = 80;
-
-/** Formats an example as a curl command. */
-function curlOf({ method, path }: Place, example: Example): string {
-  const { params = {}, query, body, text } = example;
-  const url = BASE + path.replaceAll(/\{(\w+)\}/g, (_, name: string) => params[name] ?? '');
-  const data = body === undefined ? text : formatBody(body);
-  const isImplied = method === (data === undefined ? 'GET' : 'POST');
-  const type = body === undefined ? {} : { 'Content-Type': 'application/json' };
-  const target = query === undefined ? url : `'${url}?${query}'`;
-  const parts = [
-    `curl ${isImplied ? '' : `-X ${method} `}${target}`,
-    ...Object.entries({ ...type, ...example.headers }).map(
-      ([name, value]) => `-H '${name}: ${value}'`,
-    ),
-    ...(data === undefined ? [] : [`-d '${data}'`]),
-    ...(example.operation === 'saveBackup' ? ['-o rrmq.backup'] : []),
-    ...(example.operation === 'restoreBackup' ? ['-T rrmq.backup -X POST'] : []),
-  ];
-  const line = parts.join(' ');
-  return line.length <= LINE_MAX ? line : parts.join(' \\\n  ');
-}
-
-/** Formats a request body on one line, unless that would make its `-d` option too wide. */
-function formatBody(body: unknown): string {
-  const line = JSON.stringify(body);
-  if (`  -d '${line}'`.length <= LINE_MAX) return line;
-  return JSON.stringify(body, undefined, 2).replaceAll('\n', '\n  ');
-}
-
-/** Errors that many endpoints share. They are listed once instead of under each endpoint. */
-const COMMON_ERRORS: ReadonlySet<string> = new Set<ProblemCode>([
-  'not-leader',
-  'malformed-json',
-  'invalid-body',
-  'invalid-parameter',
-  'malformed-path',
-  'unauthorized',
-  'forbidden',
-  'page-not-allowed',
-  'unknown-path',
-  'method-not-allowed',
-  'not-acceptable',
-  'body-too-large',
-  'unsupported-media-type',
-  'internal-error',
-  'no-leader',
-  'leader-unreachable',
-  'index-not-reached',
-  'key-reused',
-  'request-forgotten',
-  'member-outdated',
-  'restoring',
-  'shutting-down',
-  'overloaded',
-  'not-committed-in-time',
-]);
-
-/** Descriptions of the error codes that exist only in the root API. */
-const rootDescriptions: Readonly<Record<string, string>> = {
-  'invalid-topic-name': 'Topic name is empty, too long or not valid Unicode',
-  'invalid-producer': 'A `Producer-*` header is missing or invalid',
-  'no-message': 'No message is available to pop',
-};
-
-/** Renders the list of errors specific to one endpoint. */
-function errorList({ responses }: Operation): string[] {
-  const own = Object.entries(responses).flatMap(([status, { description }]) =>
-    [...description.matchAll(/`([a-z-]+)`/g)]
-      .filter(([, code = '']) => !COMMON_ERRORS.has(code))
-      .map(([code]) => `${code} (${status})`),
-  );
-  const commonLink = '[common errors](#error-codes)';
-  if (own.length === 0) return [`Can return the ${commonLink}.`];
-  return wrapped(`Can return ${own.join(', ')} and the ${commonLink}.`);
-}
-
-/** Renders the tables of all error codes, for both `/v1` and the root API. */
-export function errorTables(): string[] {
-  const rows = Object.entries({ ...errorCodes, ...problemCodes }).toSorted(
-    ([, a], [, b]) => a.status - b.status,
-  );
-  const any = rows.filter(([code]) => COMMON_ERRORS.has(code));
-  const some = rows.filter(([code]) => !COMMON_ERRORS.has(code));
-  return [
-    ...wrapped(
-      'Many endpoints share the following common errors, so the endpoint sections do not repeat them. The OpenAPI document lists the exact codes of each endpoint. Some codes have a different HTTP status in the root API than in `/v1`.',
-    ),
-    codeTable(any),
-    'The errors in the next table are specific to certain endpoints. The section for each endpoint names the errors that apply.',
-    codeTable(some),
-  ];
-}
-
-function codeTable(
-  codes: readonly (readonly [string, { retryable: boolean; outcome: string }])[],
-): string {
-  const rows = codes.map(([code, { retryable, outcome }]) => [
-    `\`${code}\``,
-    isProblemCode(code) ? String(problemCodes[code].status) : '',
-    isErrorCode(code) ? String(errorCodes[code].status) : '',
-    retryable ? 'yes' : 'no',
-    `\`${outcome}\``,
-    isProblemCode(code) ? problemCodes[code].title : (rootDescriptions[code] ?? ''),
-  ]);
-  return table(
-    ['Code', '`/v1` status', 'Root API status', 'Retryable', 'Outcome', 'Description'],
-    rows,
-  );
 }
 
 /** Returns an operation's section heading. Without an explicit title, `listTopics` becomes `List topics`. */
@@ -319,6 +144,10 @@ export const anchorOf = (title: string): string =>
     .toLowerCase()
     .replaceAll(/[^\w -]/g, '')
     .replaceAll(' ', '-');
+
+/** Joins the items of a sentence, as in `a, b and c`. */
+export const enumerate = (items: readonly string[]): string =>
+  new Intl.ListFormat('en-GB').format(items);
 
 /** Line width of prose, matching the other documentation pages. */
 const PROSE_MAX = 120;
@@ -342,3 +171,10 @@ export function table(head: readonly string[], rows: readonly (readonly string[]
     `| ${cells.map((cell) => cell.replaceAll('|', '\\|').replaceAll('\n', ' ')).join(' | ')} |`;
   return [line(head), line(head.map(() => '---')), ...rows.map(line)].join('\n');
 }
+
+export const fenced = (language: string, code: string): string =>
+  `\`\`\`${language}\n${code}\n\`\`\``;
+
+/** Checks whether a field is nested in another one, as `backoff.maxMs` and `ack[].token` are. */
+export const isInside = (name: string, outer: string): boolean =>
+  name.startsWith(`${outer}.`) || name.startsWith(`${outer}[].`);

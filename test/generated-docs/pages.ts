@@ -1,18 +1,24 @@
+import { posix } from 'node:path';
 import {
   type OpenApiDocument,
   type Place,
   placesOf,
 } from '../../packages/contract/src/openapi/specification.ts';
+import { topicSettings } from '../../packages/contract/src/topics/topic-settings.ts';
+import { renderErrorList, renderErrorTables } from './errors.ts';
+import { Examples } from './examples.ts';
 import {
-  PARAMETER_HEAD,
+  type Row,
+  type Schemas,
   anchorOf,
-  errorTables,
+  bodyRows,
+  linkCommonParameters,
   parameterRows,
-  sectionOf,
   table,
   titleOf,
   wrapped,
 } from './markdown.ts';
+import { SDK_OPERATIONS, divideDescription } from './sdk-protocol.ts';
 import { SharedRows, type SharedSection } from './shared-rows.ts';
 
 interface Page {
@@ -65,7 +71,7 @@ const PAGES: readonly Page[] = [
     file: 'steps.md',
     title: 'Durable steps',
     tag: 'Steps',
-    operations: /^(?:recordStepBatch|getStepChanges|resumeJob|addChildren|listChildren)$/,
+    operations: /^(?:addChildren|listChildren)$/,
   },
   { file: 'flows.md', title: 'Flows', tag: 'Flows' },
   { file: 'subscriptions.md', title: 'Subscriptions', tag: 'Subscriptions' },
@@ -100,7 +106,7 @@ const SHARED_SECTIONS: readonly SharedSection[] = [
   { title: 'Preconditions', names: ['If-Match', 'If-None-Match'] },
   { title: 'Dry runs', names: ['dryRun'] },
   { title: 'Worker names', names: ['RRMQ-Worker'] },
-  { title: 'Compact responses', names: ['Prefer'] },
+  { title: 'Preferences', names: ['Prefer'] },
 ];
 
 const SHARED_FILE = 'shared-parameters.md';
@@ -108,78 +114,151 @@ const SHARED_INTRODUCTION =
   'Look up the parameters that many endpoints accept. The section for each endpoint names the ones that apply to it.';
 const ERRORS_FILE = 'errors.md';
 const ERRORS_INTRODUCTION = 'Look up the status and meaning of an error.';
-/** The handwritten page that explains the conventions. */
-const OVERVIEW = '../http-api.md';
 export const NOTICE = '<!-- `pnpm docs:api` generates this page. Do not edit it. -->';
 
-/** Renders the OpenAPI document as one Markdown page per resource, keyed by file name. */
-export function renderReferencePages(document: OpenApiDocument): Map<string, string> {
-  const places = placesOf(document);
-  const files = new Map([
-    ['error-codes', ERRORS_FILE],
-    ...SHARED_SECTIONS.map(({ title }) => [anchorOf(title), SHARED_FILE] as const),
-    ...places.map((place) => [findAnchor(place), findPage(place).file] as const),
-  ]);
-  const shared = new SharedRows();
-  const allRows = places.flatMap(({ operation }) =>
-    parameterRows(operation, document.components.schemas),
-  );
-  const sharedBlocks = SHARED_SECTIONS.flatMap((section) =>
-    shared.renderShared(section, linkTo(section.title), PARAMETER_HEAD, allRows),
-  );
-  const pages = PAGES.map((page) => {
-    const own = places.filter((place) => findPage(place) === page);
-    return [page.file, renderPage(page, own, document, shared)] as const;
-  });
-  return new Map(
-    [
-      ...pages,
-      [SHARED_FILE, ['# Shared parameters', SHARED_INTRODUCTION, ...sharedBlocks]] as const,
-      [ERRORS_FILE, ['# Error codes', ERRORS_INTRODUCTION, ...errorTables()]] as const,
-    ].map(([file, blocks]) => [file, `${relink([NOTICE, ...blocks].join('\n\n'), file, files)}\n`]),
-  );
+/** The other paths are relative to this folder. */
+export const HTTP_FOLDER = 'docs/reference/http-api';
+/** The handwritten page that explains the conventions. */
+const OVERVIEW = '../http-api.md';
+const SDK_PAGE: Page = {
+  file: '../../internals/sdk-protocol.md',
+  title: 'SDK protocol',
+  operations: SDK_OPERATIONS,
+  introduction:
+    'The SDKs and the CLI use these endpoints and options in addition to those in the [HTTP API reference](#http-api). They are as stable as the rest of the API, but an application does not need them.',
+};
+
+interface Context {
+  readonly schemas: Schemas;
+  readonly shared: SharedRows;
+  readonly examples: Examples;
 }
 
-const linkTo = (title: string): string => `[${title}](#${anchorOf(title)})`;
-const findAnchor = ({ operation }: Place): string => anchorOf(titleOf(operation.operationId));
+interface HttpReference {
+  /** One page per resource, keyed by file name. */
+  readonly pages: Map<string, string>;
+  /** The page of the internals that has the parts that only the SDKs use. */
+  readonly sdkProtocol: string;
+}
+
+/** Renders the OpenAPI document as Markdown. */
+export function renderHttpReference(document: OpenApiDocument): HttpReference {
+  const places = placesOf(document);
+  const { schemas } = document.components;
+  const context = { schemas, shared: new SharedRows(), examples: new Examples() };
+  const files = new Map([
+    ['error-codes', ERRORS_FILE],
+    ['topic-settings', '../settings-and-limits.md'],
+    ...SHARED_SECTIONS.map(({ title }) => [anchorOf(title), SHARED_FILE] as const),
+    ...places.map((place) => [anchorOf(findTitle(place)), findPage(place).file] as const),
+    ...places.map((place) => [anchorOf(findSdkTitle(place)), SDK_PAGE.file] as const),
+  ]);
+  const finish = (file: string, blocks: readonly string[]): string =>
+    `${relink([NOTICE, ...blocks].join('\n\n'), file, files)}\n`;
+  const render = (page: Page): string[] => {
+    const own = places.filter((place) => findPage(place) === page);
+    const tag = document.tags.find(({ name }) => name === page.tag);
+    return renderPage(page.title, page.introduction ?? tag?.description ?? '', own, context);
+  };
+
+  const allRows = places.flatMap(({ operation }) => parameterRows(operation, schemas));
+  const sharedBlocks = SHARED_SECTIONS.flatMap((section) =>
+    context.shared.renderShared(section, urlOf(section.title), allRows),
+  );
+  context.shared.addShared('Topic settings', '#topic-settings', findSettingRows(places, schemas));
+  const pages = new Map([
+    ...PAGES.map((page) => [page.file, render(page)] as const),
+    [SHARED_FILE, ['# Shared parameters', SHARED_INTRODUCTION, ...sharedBlocks]],
+    [ERRORS_FILE, ['# Error codes', ERRORS_INTRODUCTION, ...renderErrorTables()]],
+  ]);
+  const sdkParts = places.flatMap((place) => renderSdkPart(place, context));
+  return {
+    pages: new Map(Array.from(pages, ([file, blocks]) => [file, finish(file, blocks)])),
+    sdkProtocol: finish(SDK_PAGE.file, [...render(SDK_PAGE), ...sdkParts]),
+  };
+}
+
+const urlOf = (title: string): string => `#${anchorOf(title)}`;
+const linkTo = (title: string): string => `[${title}](${urlOf(title)})`;
+const findTitle = ({ operation }: Place): string => titleOf(operation.operationId);
+const findSdkTitle = (place: Place): string => `${findTitle(place)} in the SDKs`;
 
 function findPage({ operation: { operationId, tags } }: Place): Page {
   const page =
-    PAGES.find(({ operations }) => operations?.test(operationId)) ??
+    [SDK_PAGE, ...PAGES].find(({ operations }) => operations?.test(operationId)) ??
     PAGES.find(({ tag }) => tag === tags[0]);
   if (page === undefined) throw new Error(`No page lists the operation ${operationId}.`);
   return page;
 }
 
+/** Returns the body fields of a topic that the page of settings describes. */
+function findSettingRows(places: readonly Place[], schemas: Schemas): Row[] {
+  return places
+    .filter(({ operation }) => operation.operationId === 'putTopic')
+    .flatMap(({ operation }) => bodyRows(operation, schemas))
+    .filter(({ name }) => topicSettings.some(({ path }) => path === name));
+}
+
 function renderPage(
-  page: Page,
+  title: string,
+  introduction: string,
   places: readonly Place[],
-  document: OpenApiDocument,
-  shared: SharedRows,
+  context: Context,
 ): string[] {
-  const tag = document.tags.find(({ name }) => name === page.tag);
   const index = places.map((place) => [
-    linkTo(titleOf(place.operation.operationId)),
+    linkTo(findTitle(place)),
     `\`${place.method} ${place.path}\``,
   ]);
   return [
-    `# ${page.title}`,
-    ...wrapped(page.introduction ?? tag?.description ?? ''),
+    `# ${title}`,
+    ...wrapped(introduction),
     ...(index.length > 1 ? [table(['Operation', 'Endpoint'], index)] : []),
-    ...places.flatMap((place) =>
-      sectionOf(place, document.components.schemas, '##', (head, rows) =>
-        shared.render(linkTo(titleOf(place.operation.operationId)), head, rows),
-      ),
-    ),
+    ...places.flatMap((place) => renderEndpoint(place, context)),
+  ];
+}
+
+function renderEndpoint(place: Place, { schemas, shared, examples }: Context): string[] {
+  const { method, path, operation } = place;
+  const { forUsers, forSdks } = divideDescription(place, schemas);
+  const url = urlOf(findTitle(place));
+  const links = linkCommonParameters(operation);
+  return [
+    `## ${findTitle(place)}`,
+    `\`${method} ${path}\``,
+    ...forUsers.paragraphs.flatMap(wrapped),
+    ...shared.render(url, parameterRows(operation, schemas), { subject: 'The endpoint', links }),
+    ...shared.render(url, forUsers.fields, { subject: 'The body' }),
+    ...(forSdks ? [forSdks.pointer.replace(']', `](${urlOf(findSdkTitle(place))})`)] : []),
+    ...examples.render(place),
+    ...renderErrorList(place),
+  ];
+}
+
+function renderSdkPart(place: Place, { schemas, shared }: Context): string[] {
+  const { forSdks } = divideDescription(place, schemas);
+  if (forSdks === undefined) return [];
+  const title = findSdkTitle(place);
+  // These paragraphs link to the binary encoding of a publish, which is on this page too.
+  const paragraphs = forSdks.paragraphs.map((each) =>
+    each.replaceAll('](#publish)', `](${urlOf('Publish in the SDKs')})`),
+  );
+  return [
+    `## ${title}`,
+    `This section continues ${linkTo(findTitle(place))}.`,
+    ...paragraphs.flatMap(wrapped),
+    ...shared.render(urlOf(title), forSdks.fields, { subject: 'The body' }),
   ];
 }
 
 /** Rewrites links that assume a single page in `docs/reference`. `files` maps each anchor to its page. */
 function relink(text: string, file: string, files: ReadonlyMap<string, string>): string {
+  const folder = posix.dirname(posix.join(HTTP_FOLDER, file));
+  const pathTo = (target: string): string =>
+    posix.relative(folder, posix.join(HTTP_FOLDER, target));
   return text
-    .replaceAll('](../', '](../../')
+    .replaceAll(/\]\((\.\.\/[^)#]+)/g, (_, path: string) => `](${pathTo(`../${path}`)}`)
     .replaceAll(/\]\(#([\w-]+)\)/g, (link, anchor: string) => {
       const target = files.get(anchor) ?? OVERVIEW;
-      return target === file ? link : `](${target}#${anchor})`;
+      return target === file ? link : `](${pathTo(target)}#${anchor})`;
     });
 }

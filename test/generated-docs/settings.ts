@@ -66,9 +66,6 @@ function renderOption(name: keyof typeof MESSAGE_OPTIONS): string[] {
   return [code(name), OPTION_VALUES[name], refused.join(', ')];
 }
 
-/** The page of the problems explains each threshold beside its rule. */
-const THRESHOLD = 'Threshold of a [problem](../operate/problems.md#kinds-of-problems).';
-
 const rateFields = fieldDescriptions.get(rateSchema) ?? {};
 
 export const settingSections = {
@@ -79,7 +76,7 @@ export const settingSections = {
         code(each.path),
         describeDefault(each),
         describeValues(each),
-        each.path.startsWith('alerts.') ? THRESHOLD : each.description,
+        each.description,
       ]),
     ),
   ],

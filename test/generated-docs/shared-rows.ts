@@ -1,8 +1,8 @@
 // Many endpoints and commands accept the same parameters. A reference describes each of them in one
 // table, and the other sections name it and link there.
-import { type Row, rowTable } from './markdown.ts';
+import { type Row, enumerate, isInside, quoted, rowTables } from './markdown.ts';
 
-/** A section of the page that describes the parameters that belong to no particular call. */
+/** A section that describes the parameters that belong to no particular call. */
 export interface SharedSection {
   readonly title: string;
   readonly names: readonly string[];
@@ -10,12 +10,30 @@ export interface SharedSection {
 
 /** Rows with fewer words than this take less time to read than a link takes to follow. */
 const LINKED_WORDS_MIN = 20;
+/** A list of at least this many names is shortened if it has every row of a shared section. */
+const SUMMARIZED_NAMES_MIN = 5;
 
 interface Description {
   readonly row: Row;
-  /** Markdown link to the section that has the row. */
-  readonly link: string;
-  readonly isOnSharedPage: boolean;
+  /** The URL of the section that has the row. */
+  readonly url: string;
+  /** The title of that section, if it is a shared one. */
+  readonly sharedTitle?: string;
+}
+
+/** The rows of one section that one other section describes. */
+interface Group extends Omit<Description, 'row'> {
+  /** The field that contains the rows, or an empty string at the top level. */
+  readonly parent: string;
+  /** The name of each row in the other section. */
+  readonly rows: Map<Row, string>;
+}
+
+interface SentenceOptions {
+  /** What accepts the rows at the top level. */
+  readonly subject: string;
+  /** Further links for the sentence. */
+  readonly links?: readonly string[];
 }
 
 const textOf = ({ cells }: Row): string => cells.join(' | ');
@@ -24,31 +42,36 @@ const textOf = ({ cells }: Row): string => cells.join(' | ');
 export class SharedRows {
   private readonly described: Description[] = [];
 
-  /** Renders a shared section with the text that most of `allRows` have for each name. */
-  renderShared(
-    { title, names }: SharedSection,
-    link: string,
-    head: readonly string[],
-    allRows: readonly Row[],
-  ): string[] {
-    const rows = names.map((name) => findMostCommon(name, allRows));
-    this.described.push(...rows.map((row) => ({ row, link, isOnSharedPage: true })));
-    return [`## ${title}`, ...rowTable(head, rows)];
+  /** Notes that the shared section at `url` describes these rows. */
+  addShared(title: string, url: string, rows: readonly Row[]): void {
+    this.described.push(...rows.map((row) => ({ row, url, sharedTitle: title })));
   }
 
-  /** Renders one table of the section at `link`, followed by a list of its shared rows. */
-  render(link: string, head: readonly string[], rows: readonly Row[]): string[] {
+  /** Renders a shared section with the text that most of `allRows` have for each name. */
+  renderShared({ title, names }: SharedSection, url: string, allRows: readonly Row[]): string[] {
+    const rows = names.map((name) => findMostCommon(name, allRows));
+    this.addShared(title, url, rows);
+    return [`## ${title}`, ...rowTables(rows)];
+  }
+
+  /** Renders the tables of the section at `url`, followed by sentences that name its shared rows. */
+  render(url: string, rows: readonly Row[], { subject, links = [] }: SentenceOptions): string[] {
     const groups = this.groupRepeated(rows).filter(isWorthLinking);
-    const linked = new Set(groups.flatMap((group) => [...group.rows.keys()]));
-    const own = rows.filter((row) => !linked.has(row));
-    this.described.push(...own.map((row) => ({ row, link, isOnSharedPage: false })));
-    if (groups.length === 0) return rowTable(head, own);
-    const kind = `${head[0]}s`;
-    return [
-      ...rowTable(head, own),
-      own.length === 0 ? `${kind}:` : `Other ${kind.toLowerCase()}:`,
-      groups.map(renderGroup).join('\n'),
-    ];
+    const linked = groups.flatMap((group) => [...group.rows.keys()]);
+    const own = rows.filter((row) => !linked.includes(row));
+    this.described.push(...own.map((row) => ({ row, url })));
+
+    const sentences = Array.from(new Set(['', ...groups.map(({ parent }) => parent)]), (parent) => {
+      const items = groups
+        .filter((group) => group.parent === parent)
+        .flatMap((group) => this.linkGroup(group, linked))
+        .concat(parent === '' ? links : []);
+      if (items.length === 0) return [];
+      const hasOthers = own.some(({ name }) => parent === '' || isInside(name, parent));
+      const verb = hasOthers ? 'also accepts' : 'accepts';
+      return `${parent === '' ? subject : quoted(parent)} ${verb} ${enumerate(items)}.`;
+    });
+    return [...rowTables(own), ...sentences.flat()];
   }
 
   private groupRepeated(rows: readonly Row[]): Group[] {
@@ -57,37 +80,34 @@ export class SharedRows {
     for (const row of rows.filter(({ isRequired }) => !isRequired)) {
       const earlier = this.described.find((each) => isRepetition(row, each.row));
       if (earlier === undefined) continue;
-      const { link, isOnSharedPage } = earlier;
       const parent = row.name.slice(0, -earlier.row.name.length).replace(/\.$/, '');
-      const key = `${link} ${parent}`;
-      const group = groups.get(key) ?? { link, isOnSharedPage, parent, rows: new Map() };
+      const key = `${earlier.url} ${parent}`;
+      const group = groups.get(key) ?? { ...earlier, parent, rows: new Map() };
       group.rows.set(row, earlier.row.name);
       groups.set(key, group);
     }
     return [...groups.values()];
   }
-}
 
-/** The rows of one table that one other section describes. */
-interface Group extends Omit<Description, 'row'> {
-  /** The field that contains the rows, or an empty string at the top level. */
-  readonly parent: string;
-  /** The name of each row in the other section. */
-  readonly rows: Map<Row, string>;
+  /** Links to the rows of a group. A linked field stands for the fields inside it. */
+  private linkGroup({ url, sharedTitle, rows }: Group, linked: readonly Row[]): string[] {
+    const isWhole = rows.size === this.described.filter((each) => each.url === url).length;
+    if (sharedTitle !== undefined && isWhole && rows.size >= SUMMARIZED_NAMES_MIN)
+      return [`all [${sharedTitle.toLowerCase()}](${url})`];
+    const names = [...rows]
+      .filter(([row]) => !linked.some((outer) => isInside(row.name, outer.name)))
+      .map(([, name]) => quoted(name));
+    return names.length === 0 ? [] : [`[${names.join(', ')}](${url})`];
+  }
 }
 
 /** Checks for the same text and name. A nested field such as `message.key` can repeat `key`. */
 const isRepetition = (row: Row, earlier: Row): boolean =>
   textOf(row) === textOf(earlier) && `.${row.name}`.endsWith(`.${earlier.name}`);
 
-function isWorthLinking({ isOnSharedPage, rows }: Group): boolean {
+function isWorthLinking({ sharedTitle, rows }: Group): boolean {
   const words = [...rows.keys()].flatMap(({ cells }) => cells.join(' ').split(' '));
-  return isOnSharedPage || words.length >= LINKED_WORDS_MIN;
-}
-
-function renderGroup({ link, parent, rows }: Group): string {
-  const names = Array.from(rows.values(), (name) => `\`${name}\``).join(', ');
-  return `- ${parent === '' ? '' : `In \`${parent}\`: `}${names} (see ${link})`;
+  return sharedTitle !== undefined || words.length >= LINKED_WORDS_MIN;
 }
 
 function findMostCommon(name: string, allRows: readonly Row[]): Row {
