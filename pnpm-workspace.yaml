@@ -15,8 +15,8 @@ catalog:
   '@aws-sdk/xml-builder': ^3.972.45
   '@dbos-inc/dbos-sdk': 5.3.0
   '@exodus/bytes': 1.16.0
-  '@nats-io/jetstream': 3.3.1
-  '@nats-io/transport-node': 3.3.1
+  '@nats-io/jetstream': 3.4.0
+  '@nats-io/transport-node': 3.4.0
   '@nestjs/common': 11.2.14
   '@nestjs/core': 11.2.14
   '@nestjs/cqrs': 11.0.3
