@@ -2,6 +2,7 @@
 
 - `publish` measures the jobs per CPU second of a producer that publishes one job per call.
 - `trickle` measures the jobs per CPU second of a worker, while another process publishes ten jobs a second.
+- `drain` measures the jobs per CPU second of a worker that empties a backlog.
 """
 
 import asyncio
@@ -16,27 +17,40 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
-WORKLOAD, LIBRARY, URL, TOPIC = sys.argv[1:5]
-BODIES = json.loads(Path(sys.argv[5]).read_text())
+# The worker command imports this module, so the settings cannot be arguments.
+WORKLOAD, LIBRARY, URL, TOPIC, BODIES_FILE = json.loads(os.environ["BENCH_SETTINGS"])
+BODIES = json.loads(Path(BODIES_FILE).read_text())
 WARM_UP_JOBS = max(len(BODIES) // 10, 1)
 TRICKLE_SECONDS = 0.1
 PID = os.getpid()
+IS_SUPERVISED = __name__ != "__main__"
 
 # The producer of `trickle` reads the worker's count from shared memory.
 processes = multiprocessing.get_context("fork")
 handled = processes.Value("i", 0)
-times = processes.Array("d", 2)
+times: list[float] = []
+
+
+def read_cpu_seconds() -> float:
+    """Returns the CPU time of this process and, under the worker command, of its supervisor."""
+    if not IS_SUPERVISED:
+        return time.process_time()
+    threads = Path(f"/proc/{os.getppid()}/task").glob("*/schedstat")
+    return time.process_time() + sum(int(each.read_text().split()[0]) for each in threads) / 1e9
 
 
 def count(_job: object) -> None:
     with handled.get_lock():
         handled.value += 1
-        if handled.value == WARM_UP_JOBS:
-            times[0] = time.process_time()
-        if handled.value == len(BODIES):
-            times[1] = time.process_time()
-            if WORKLOAD != "publish":
-                os.kill(PID, signal.SIGTERM)
+        number = handled.value
+    if number in (WARM_UP_JOBS, len(BODIES)):
+        times.append(read_cpu_seconds())
+    if number == len(BODIES):
+        rate = (len(BODIES) - WARM_UP_JOBS) / (times[1] - times[0])
+        title = LIBRARY if LIBRARY.startswith("rrmq") else f"{LIBRARY} {version(LIBRARY)}"
+        print(json.dumps({"rate": rate, "title": title}), flush=True)
+        if WORKLOAD != "publish":
+            os.kill(os.getppid() if IS_SUPERVISED else PID, signal.SIGTERM)
 
 
 async def count_async(job: object) -> None:
@@ -75,7 +89,7 @@ class RrmqTasks:
     def __init__(self) -> None:
         import rrmq
 
-        self.task = rrmq.connect(URL).topic(TOPIC).task(count)
+        self.task = rrmq.connect(URL).topic(TOPIC).task(name="count")(count)
 
     def publish(self, bodies: Iterator[object]) -> None:
         for body in bodies:
@@ -85,6 +99,12 @@ class RrmqTasks:
         import rrmq
 
         rrmq.run(*rrmq.start_tasks(concurrency=1))
+
+
+class RrmqCommand(RrmqTasks):
+    def consume(self) -> None:
+        os.chdir(Path(__file__).parent)
+        os.execv(sys.executable, [sys.executable, "-m", "rrmq", "workloads"])
 
 
 class Celery:
@@ -117,11 +137,37 @@ class Celery:
         ).start()
 
 
+class Dramatiq:
+    def __init__(self) -> None:
+        # The worker prefetches as many jobs as Celery's.
+        os.environ["dramatiq_queue_prefetch"] = "64"  # noqa: SIM112
+        import dramatiq
+        from dramatiq.brokers.redis import RedisBroker
+
+        self.broker = RedisBroker(url=URL)
+        self.actor = dramatiq.actor(count, broker=self.broker, queue_name=TOPIC)
+
+    def publish(self, bodies: Iterator[object]) -> None:
+        for body in bodies:
+            self.actor.send(body)
+
+    def consume(self) -> None:
+        import dramatiq
+
+        signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+        worker = dramatiq.Worker(self.broker, worker_threads=1)
+        worker.start()
+        signal.sigwait([signal.SIGTERM])
+        worker.stop()
+
+
 LIBRARIES: dict[str, Any] = {
     "rrmq-threads": RrmqThreads,
     "rrmq-asyncio": RrmqAsyncio,
     "rrmq-tasks": RrmqTasks,
+    "rrmq-command": RrmqCommand,
     "celery": Celery,
+    "dramatiq": Dramatiq,
 }
 
 
@@ -146,12 +192,28 @@ def trickle() -> Iterator[object]:
             time.sleep(TRICKLE_SECONDS)
 
 
-if __name__ == "__main__":
+def publish_backlog() -> None:
+    library = LIBRARIES[LIBRARY]()
+    if isinstance(library, RrmqTasks):
+        library.task.enqueue_many(BODIES)
+    elif isinstance(library, RrmqThreads | RrmqAsyncio):
+        RrmqThreads().topic.publish_many(BODIES)
+    else:
+        library.publish(iter(BODIES))
+
+
+if IS_SUPERVISED:
+    RrmqTasks()
+else:
     if WORKLOAD == "trickle":
         processes.Process(target=lambda: finish(LIBRARIES[LIBRARY]().publish(trickle())), daemon=True).start()
+    elif WORKLOAD == "drain":
+        producer = processes.Process(target=publish_backlog)
+        producer.start()
+        producer.join()
+        if producer.exitcode:
+            sys.exit("The producer failed.")
     library = LIBRARIES[LIBRARY]()
     finish(library.publish(count_each()) if WORKLOAD == "publish" else library.consume())
-    if not times[1]:
+    if len(times) < 2:
         sys.exit(f"Only {handled.value} of {len(BODIES)} jobs were counted.")
-    rate = (len(BODIES) - WARM_UP_JOBS) / (times[1] - times[0])
-    print(json.dumps({"rate": rate, "version": version(LIBRARY.partition("-")[0])}))

@@ -6,6 +6,12 @@ import { NODE_ENV } from '../cluster/cluster.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import type { ProgramSettings } from './application.ts';
 
+/** Lets a Python program import the SDK of this checkout. */
+export const PYTHON_ENV = {
+  ...NODE_ENV,
+  PYTHONPATH: join(PACKAGE_DIRECTORY, '../../packages/python/src'),
+};
+
 interface Program {
   readonly pid: number;
   /** Resolves to the standard output when the program has exited with code 0. */
@@ -33,7 +39,7 @@ export function startProcessGroup(
   failure: string,
 ): Program {
   const child = spawn(command, args, {
-    env: { ...NODE_ENV, PYTHONPATH: join(PACKAGE_DIRECTORY, '../../packages/python/src') },
+    env: PYTHON_ENV,
     stdio: ['ignore', 'pipe', 'inherit'],
     // The program gets a process group, because Celery's pool would outlive its killed parent.
     detached: true,

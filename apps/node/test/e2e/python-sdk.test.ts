@@ -3,6 +3,8 @@ import { TEST_MS_MAX, runPython } from '../support/python.ts';
 
 /** The Python example follows the same lint and type rules as the SDK. */
 const EXAMPLES = '../../examples/documents-nestjs';
+/** CI does not install the libraries that the benchmarks compare, so their programs are only linted. */
+const BENCHMARKS = '../../apps/bench/python';
 
 // `.ci/run` sets the variable and installs packages/python/requirements-dev.txt.
 const isEnabled = process.env['RRMQ_TEST_PYTHON'] === '1';
@@ -13,8 +15,8 @@ const NEWEST = process.env['RRMQ_PYTHON_NEWEST'] ?? 'python3';
 
 (isEnabled ? describe : describe.skip)('The Python SDK', () => {
   it.each([
-    `ruff check --config pyproject.toml . ${EXAMPLES}`,
-    `ruff format --check --config pyproject.toml . ${EXAMPLES}`,
+    `ruff check --config pyproject.toml . ${EXAMPLES} ${BENCHMARKS}`,
+    `ruff format --check --config pyproject.toml . ${EXAMPLES} ${BENCHMARKS}`,
     `mypy src tests ${EXAMPLES}`,
   ])('passes %s', (line) => expect(runPython('python3', line)).toBe(''), TEST_MS_MAX);
 
