@@ -1,6 +1,7 @@
 import { ActivityMeter } from '../cluster/activity.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import type { ClientName } from '../load/client-load.ts';
+import { GUIDE_SETTINGS } from '../load/queue-client.ts';
 import { type Run, versionOf } from '../run.ts';
 import { MEMBERS, NotInstalled, type System, TOPICS } from './system.ts';
 
@@ -87,10 +88,12 @@ export async function startPeer(run: Run, peer: Peer): Promise<System | undefine
 }
 
 async function startRrmq(run: Run, { nodes, from, dedupMs }: RrmqOptions): Promise<System> {
+  const { real, guide, ...plainTopics } = TOPICS;
   const activity = new ActivityMeter(run);
   const cluster = await Cluster.start(run, { nodes, from, preload: activity.preload });
-  await cluster.createTopics([TOPICS.real], { dedupMs });
-  await cluster.createTopics(Object.values(TOPICS).filter((topic) => topic !== TOPICS.real));
+  await cluster.createTopics([real], { dedupMs });
+  await cluster.createTopics([guide], GUIDE_SETTINGS);
+  await cluster.createTopics(Object.values(plainTopics));
   const members = () => cluster.untilCaughtUp().then(() => cluster.members());
   return {
     version: from === undefined ? versionOf('rrmq-node') : `from ${from}`,

@@ -28,6 +28,7 @@ export const TOPICS = {
   put: 'put',
   flow: 'flow',
   jobs: 'jobs',
+  guide: 'guide',
   history: 'history',
   real: 'real',
   idle: 'idle',

@@ -170,28 +170,34 @@ function roundTripsOf(system: Running, messages: MessageKind): Entry[] {
   );
 }
 
-/** Publishes a backlog that is sized to last for the measurement, and measures how fast one worker empties it. */
+/** Drains a plain topic, and one with the settings of the BullMQ guide. With those, BullMQ keeps its completed jobs too. */
 function workersOf(system: Running, messages: MessageKind): Entry[] {
-  const countMax = messagesOf(messages).countOf(MEASUREMENT_BYTES_MAX);
-  return CONCURRENCIES.map((concurrency) => {
-    let rate = FIRST_RATE;
-    const run = async (seconds: number) => {
-      const limits = {
-        seconds: BACKLOG_SECONDS_MAX,
-        messagesMax: Math.min(countMax, Math.ceil(rate * seconds)),
-      };
-      const job = { messages, topic: TOPICS.jobs, ...limits };
-      const published = await measure(system, { ...job, work: 'bulk' });
-      if (published.load.errors > 0) return published;
-      const consumed = await measure(system, { ...job, work: 'consume', concurrency });
-      rate = rateOf(consumed);
-      return consumed;
-    };
-    return {
-      table: `worker, concurrency ${concurrency}`,
-      contender: contender(system.title, run),
-    };
-  });
+  const guide = { messages, topic: TOPICS.guide, keepsResults: true };
+  return CONCURRENCIES.flatMap((concurrency) => [
+    drainOf(system, 'worker', { messages, topic: TOPICS.jobs }, concurrency),
+    drainOf(system, "worker with the guide's settings", guide, concurrency),
+  ]);
+}
+
+/** Publishes a backlog that is sized to last for the measurement, and measures how fast one worker empties it. */
+function drainOf(
+  system: Running,
+  title: string,
+  target: Pick<Job, 'messages' | 'topic' | 'keepsResults'>,
+  concurrency: number,
+): Entry {
+  const countMax = messagesOf(target.messages).countOf(MEASUREMENT_BYTES_MAX);
+  let rate = FIRST_RATE;
+  const run = async (seconds: number) => {
+    const messagesMax = Math.min(countMax, Math.ceil(rate * seconds));
+    const job = { ...target, seconds: BACKLOG_SECONDS_MAX, messagesMax };
+    const published = await measure(system, { ...job, work: 'bulk' });
+    if (published.load.errors > 0) return published;
+    const consumed = await measure(system, { ...job, work: 'consume', concurrency });
+    rate = rateOf(consumed);
+    return consumed;
+  };
+  return { table: `${title}, concurrency ${concurrency}`, contender: contender(system.title, run) };
 }
 
 /** Publishes at full speed through one client, and then consumes those messages. */

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { connect, Delivery } from '@rrmq/client';
+import type { connect, Delivery, TopicSettings } from '@rrmq/client';
 import { urlOf } from '../cluster/server-process.ts';
 import { untilAborted } from '../waiting.ts';
 import type { Caller } from './load-loop.ts';
@@ -82,6 +82,13 @@ export const REAL_JOB = {
   concurrency: 20,
   connections: 2,
 } as const;
+
+/** The settings that the BullMQ guide recommends. Python tasks have the same limits by default. */
+export const GUIDE_SETTINGS = {
+  maxFailures: 1,
+  maxCrashes: 3,
+  retention: { completedMs: 86_400_000 },
+} satisfies TopicSettings;
 
 /** Keeps every completed message for the duration of a run. */
 const KEEP_ALL = { retention: { completedMs: 86_400_000 } };
