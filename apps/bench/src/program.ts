@@ -7,6 +7,7 @@ import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
 import { FAN_OUT_FLAGS, runFanOut } from './fan-out/fan-out.ts';
+import { FEATURES_FLAGS, runFeatures } from './features/features.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
 import { HEAP_FLAGS, runHeap } from './heap.ts';
@@ -45,6 +46,7 @@ export function createProgram(): Command {
   add('batches', 'Compare batch handlers with single jobs and BullMQ', BATCHES_FLAGS, runBatches);
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('python-rows', 'Compare batches in Python with Celery', PYTHON_ROWS_FLAGS, runPythonRows);
+  add('features', 'Compare single features with similar work', FEATURES_FLAGS, runFeatures);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);
   add('keys', 'Measure the CPU cost of keys in a backlog', KEYS_FLAGS, runKeys);
   add('heap', 'Look for leaks while keys, topics and connections change', HEAP_FLAGS, runHeap);

@@ -33,7 +33,9 @@ const SECTIONS = {
   steps: 'steps --rounds 6 --warm-up-seconds 20',
   'fan-out': 'fan-out',
   output: 'output',
-  python: 'python --rounds 8',
+  features: 'features',
+  python: 'python --rounds 4',
+  'python-rows': 'python-rows --rows 10000 --rounds 2',
   bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',
   keys: 'keys',
   failover:

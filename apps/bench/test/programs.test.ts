@@ -102,7 +102,8 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
       '32 callers',
       'real jobs',
       'real jobs with progress',
-      'concurrency 20',
+      'worker, concurrency 20',
+      "worker with the guide's settings, concurrency 20",
       'consume, one client',
     ]) {
       expect(output).toMatch(new RegExp(`${table} +ratio.*\\n.*\\nRRMQ +1 +\\d`));
@@ -171,6 +172,17 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     const args = ['fan-out', '--systems=javascript', ...sizes, `--directory=${data}`];
     const { code, output } = await run(args);
     expect(output).toMatch(/^3,000 children +ms .*\n.*\nRRMQ, JavaScript( +[\d,.]+ +1){3}$/m);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
+  it('features compares a feature with its baseline', async () => {
+    const work = ['--work=crash-limit,list-by-key,until-empty', '--sizes=small', '--rounds=1'];
+    const { code, output } = await run(['features', ...work, `--directory=${data}`]);
+    expect(output).toMatch(
+      /^crash-limit +5,000 jobs +total CPU +\d.*\nlist-by-key .*\nuntil-empty /m,
+    );
+    expect(output).not.toContain('–');
     expect(code).toBe(0);
     expect(readdirSync(data)).toEqual([]);
   });

@@ -1,0 +1,138 @@
+// The features that this process measures through the JavaScript SDK.
+import type { TopicSettings } from '@rrmq/client';
+import { messagesOf } from '../load/messages.ts';
+import { GUIDE_SETTINGS } from '../load/queue-client.ts';
+import { WAIT_MS_MAX, within } from '../waiting.ts';
+import {
+  callEach,
+  checkCount,
+  fillTopic,
+  measureCost,
+  type Pair,
+  type Setting,
+  type Side,
+} from './pair.ts';
+
+const orders = messagesOf('orders');
+
+/** Empties a backlog with one handler. */
+const drain =
+  (settings: TopicSettings): Side =>
+  async (setting, size) => {
+    await fillTopic(setting, size, { settings });
+    return measureCost(setting, async () => {
+      let left = size;
+      const topic = setting.client.topic(setting.topic);
+      const consumer = topic.consume(() => {
+        if (--left === 0) void consumer.stop();
+      });
+      await within(WAIT_MS_MAX, 'the last job', consumer.done);
+    });
+  };
+
+const KEYS = 20;
+const JOBS_PER_KEY = 50;
+const SMALLER_BY = 20;
+
+/** Measures a call that returns the number of jobs of a key. Its jobs are spread evenly across the backlog. */
+function byKey(call: (setting: Setting, key: string) => Promise<number>): Pair {
+  const feature: Side = async (setting, size) => {
+    const gap = size / JOBS_PER_KEY;
+    await fillTopic(setting, size, { keyOf: (index) => `customer-${index % gap}` });
+    return measureCost(setting, async () => {
+      for (let key = 0; key < KEYS; key++)
+        checkCount('jobs of a key', await call(setting, `customer-${key}`), JOBS_PER_KEY);
+    });
+  };
+  return {
+    sizes: [20_000, 100_000],
+    unit: 'jobs',
+    metric: 'time',
+    target: 1.5,
+    feature,
+    baseline: (setting, size) => feature(setting, size / SMALLER_BY),
+    against: 'a backlog a twentieth of the size',
+  };
+}
+
+/** Compares a call for one stored job with a publish. */
+function byId(call: (setting: Setting, id: string) => Promise<unknown>): Pair {
+  return {
+    sizes: [5000, 20_000],
+    unit: 'calls',
+    metric: 'client CPU',
+    target: 1.5,
+    feature: async (setting, size) => {
+      const ids = await fillTopic(setting, size);
+      return measureCost(setting, () => callEach(size, (index) => call(setting, ids[index] ?? '')));
+    },
+    baseline: async (setting, size) => {
+      await fillTopic(setting, 0);
+      const topic = setting.client.topic(setting.topic);
+      return measureCost(setting, () => callEach(size, () => topic.publish(orders.next())));
+    },
+    against: 'a publish',
+  };
+}
+
+const publishFlows: Side = async (setting, size) => {
+  await fillTopic(setting, 0);
+  const { client, topic } = setting;
+  const step = (name: string) => ({ name, topic, body: orders.next() });
+  const publish = () =>
+    client.flows.publish([step('a'), step('b'), { ...step('parent'), after: ['a', 'b'] }]);
+  return measureCost(setting, () => callEach(size, publish));
+};
+
+const addBullmqFlows: Side = async (setting, size) => {
+  const { connectRedis, FlowProducer } = await import('../compare/bullmq.ts');
+  const connection = connectRedis(await setting.redisPort());
+  const producer = new FlowProducer({ connection });
+  try {
+    await producer.waitUntilReady();
+    const job = (name: string) => ({ name, queueName: setting.topic, data: orders.next() });
+    const add = () => producer.add({ ...job('parent'), children: [job('a'), job('b')] });
+    return await measureCost(setting, () => callEach(size, add));
+  } finally {
+    await producer.close();
+    await connection.flushall();
+    await connection.quit();
+  }
+};
+
+const { maxCrashes: _, ...WITHOUT_CRASH_LIMIT } = GUIDE_SETTINGS;
+
+export const SDK_PAIRS = {
+  'crash-limit': {
+    sizes: [5000, 50_000],
+    unit: 'jobs',
+    metric: 'total CPU',
+    target: 1.5,
+    feature: drain(GUIDE_SETTINGS),
+    // A last attempt reports its start too, so this topic allows retries.
+    baseline: drain({ ...WITHOUT_CRASH_LIMIT, maxFailures: 10 }),
+    against: 'a drain without maxCrashes',
+  },
+  'cancel-by-key': byKey(
+    async ({ client, topic }, key) => (await client.topic(topic).cancelKey(key)).cancelled,
+  ),
+  'count-by-key': byKey(
+    async ({ client, topic }, key) => (await client.jobs.count({ topic, key })).count,
+  ),
+  'list-by-key': byKey(async ({ client, topic }, key) => {
+    const ids: string[] = [];
+    for await (const { id } of client.topic(topic).peek({ key })) ids.push(id);
+    return ids.length;
+  }),
+  cancel: byId(({ client, topic }, id) => client.topic(topic).cancel(id)),
+  change: byId(({ client, topic }, id) => client.topic(topic).change(id, { body: orders.next() })),
+  'small-flows': {
+    sizes: [1000, 5000],
+    unit: 'flows',
+    metric: 'total CPU',
+    target: 1,
+    feature: publishFlows,
+    baseline: addBullmqFlows,
+    against: 'BullMQ',
+  },
+} satisfies Record<string, Pair>;
