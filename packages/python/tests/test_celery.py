@@ -1,6 +1,5 @@
 """Runs each row of the migration guide on real Celery with Redis and on RRMQ, and expects one outcome."""
 
-import ast
 import inspect
 import multiprocessing
 import re
@@ -22,8 +21,7 @@ ROWS = {
     task.strip(): cells
     for task, *cells in re.findall(r"^\| (?!Task +\||-)(.+?)\|(.+?)\|(.+?)\|$", GUIDE, re.M)
 }
-WORKER, PRODUCER = re.findall(r"```python\n(.*?)```", GUIDE, re.S)
-SETTINGS = ast.literal_eval(re.findall(r"^SETTINGS = (.*?^})", WORKER, re.S | re.M)[0])
+WORKER, PRODUCER, WORKFLOW = re.findall(r"```python\n(.*?)```", GUIDE, re.S)
 
 # `None` means that the outcome depends on the date, so that Celery's outcome is the expected one.
 EXPECTED: dict[str, object] = {
@@ -42,6 +40,7 @@ EXPECTED: dict[str, object] = {
     "Fail without a retry": ("failed", 1),
     "Retry every exception": ("failed", [True, True]),
     "Retry with exponential backoff": ("failed", [True, True]),
+    "Retry some exceptions": [("failed", 4), ("failed", 1)],
     "Retry only on request": [("failed", 3), ("failed", 1)],
     "Fail after a crash": ("failed", ["started"]),
     "Run again after a crash": ("done", ["started", "started"]),
@@ -59,6 +58,7 @@ EXPECTED: dict[str, object] = {
     "Run tasks in parallel": [1, 2, 3],
     "Combine parallel results": 6,
     "Handle a failed parallel task": "failed",
+    "Count the completed tasks": 3,
     "Repeat at an interval": 2,
     "Repeat at a local time": {f"{day} 22:00" for day in ("Sun", "Mon", "Tue", "Wed", "Thu")},
     "Repeat on a month's first Saturday": None,
@@ -97,7 +97,7 @@ def outcomes(
     # Celery's client gets its own process, because its results would keep reconnecting after Redis has gone.
     with multiprocessing.get_context("spawn").Pool(1) as pool:
         celery = pool.apply_async(on_celery.play, [tmp_path_factory.mktemp("celery"), redis_url])
-        with closing(on_rrmq.RrmqSide(tmp_path_factory.mktemp("rrmq"), cluster, SETTINGS)) as side:
+        with closing(on_rrmq.RrmqSide(tmp_path_factory.mktemp("rrmq"), cluster)) as side:
             ours = on_rrmq.SCENARIOS.play(side)
         return {"celery": celery.get(5 * TIMEOUT), "rrmq": ours}
 
@@ -110,10 +110,14 @@ def test_the_same_jobs_run(outcomes: dict[str, dict[str, object]], task: str) ->
     assert {"celery": celery, "rrmq": ours} == {"celery": expected, "rrmq": expected}
 
 
-def test_the_listed_differences_of_schedules_exist(cluster: Cluster, tmp_path: Path) -> None:
-    with closing(on_rrmq.RrmqSide(tmp_path, cluster, SETTINGS)) as side:
-        schedule = side.client.schedules.put("both", side.open("cron"), cron="0 7 1-7 * SAT", dry_run=True)
-        runs = side.list_runs(schedule)
+def test_the_listed_differences_of_schedules_exist(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("TZ", raising=False)
+    with closing(on_rrmq.RrmqSide(tmp_path, cluster)) as side:
+        tasks = side.open("both")
+        on_rrmq.declare_periodic(tasks, cron="0 7 1-7 * SAT")
+        runs = side.list_runs(tasks)
     assert {each.hour for each in runs} == {7}
     assert any(each.day > 7 for each in runs) and any(f"{each:%a}" != "Sat" for each in runs)
 
@@ -139,12 +143,14 @@ print(calls[0].outcome.runs)"""
 
 
 def test_the_example_runs(cluster: Cluster, tmp_path: Path) -> None:
-    (tmp_path / "jobs.py").write_text(WORKER.replace("http://127.0.0.1:7001", ",".join(cluster.urls)))
+    module = WORKER.replace("http://127.0.0.1:7001", ",".join(cluster.urls)) + WORKFLOW
+    (tmp_path / "jobs.py").write_text(module)
+    run_workflow = "from jobs import add_up\nprint(tasks.wait_for(add_up.enqueue([1, 2, 3]).id))"
     (tmp_path / "rrmq").symlink_to(ROOT / "packages/python/src/rrmq")
     [line] = re.findall(r"`rrmq-worker (.*?)`", GUIDE)
     with closing(Stage(tmp_path)) as stage:
         stage.run(f"rrmq {line}")
         output = subprocess.check_output(
-            [sys.executable, "-c", PRODUCER], cwd=tmp_path, text=True, timeout=TIMEOUT
+            [sys.executable, "-c", PRODUCER + run_workflow], cwd=tmp_path, text=True, timeout=TIMEOUT
         )
-    assert output.splitlines() == re.findall(r"# Prints (.*)", PRODUCER)
+    assert output.splitlines() == [*re.findall(r"# Prints (.*)", PRODUCER), "112"]

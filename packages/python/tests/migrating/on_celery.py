@@ -200,6 +200,17 @@ def back_off(side: CelerySide) -> object:
     return get(fail_with_backoff.delay()), compare_gaps(side.read("backoff"), 1, 2)
 
 
+@task(autoretry_for=(OSError,), default_retry_delay=0.1)
+def connect(answer: str) -> None:
+    note(answer)
+    raise OSError("down") if answer == "down" else ValueError("broken")
+
+
+@row("Retry some exceptions")
+def retry_some(side: CelerySide) -> object:
+    return [(get(connect.delay(each)), len(side.read(each))) for each in ("down", "malformed")]
+
+
 @task(bind=True, max_retries=2)
 def call_service(self: Any, answer: str) -> None:
     note(answer)
@@ -386,6 +397,13 @@ def combine_with_failure(side: CelerySide) -> object:
     result = celery.chord([add.s(1, 1), add.s(1, None)])(total.s())
     until(result.ready)
     return "failed" if isinstance(result.result, celery.exceptions.ChordError) else repr(result.result)
+
+
+@row("Count the completed tasks")
+def count_completed(side: CelerySide) -> object:
+    result = celery.group(add.s(each, 1) for each in range(3))()
+    until(result.ready)
+    return result.completed_count()
 
 
 @task()

@@ -105,6 +105,12 @@ class Stage:
                 command = [sys.executable, "-m", *line.split()]
                 self._processes[line] = subprocess.Popen(command, cwd=self.folder, env=self._environment)
 
+    def call(self, function: Callable[[str], object], argument: str) -> None:
+        """Runs a function in a process of its own."""
+        code = f"import {function.__module__} as module; module.{function.__name__}({argument!r})"
+        command = [sys.executable, "-c", code]
+        subprocess.run(command, cwd=self.folder, env=self._environment, check=True, timeout=TIMEOUT)
+
     def read(self, name: str, count: int = 0) -> list[Any]:
         """Returns the notes of a name, once there are at least `count`."""
         path = self.folder / f"{name}.notes"
