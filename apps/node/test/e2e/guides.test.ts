@@ -32,8 +32,8 @@ const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
   'docs/guides/flows.md': ['Shipping order 42', 'Total: 60', 'completed'],
   'docs/guides/durable-steps.md': ['Refund approved by accounting'],
   'docs/guides/pipelines.md': [
-    '2 of 4 answered',
-    'Term of lease.pdf for acme, Rent of lease.pdf for acme, no answer, no answer',
+    '[####################] 200 of 200',
+    "[ 'lease.pdf for acme', 'no answer' ]",
   ],
   'docs/guides/output-and-conversations.md': [/^The answer is 42\.$/m],
   'docs/guides/migrating-from-bullmq.md': ['Sending welcome to ada@example.com'],
