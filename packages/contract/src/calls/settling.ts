@@ -230,7 +230,10 @@ const settlement = z.union([
     already: z.literal(true).exactOptional(),
     /** The new expiry time of an extended lease. */
     leaseExpiresAt: timeSchema.exactOptional(),
-    /** Present for an extended lease if the topic's receiving or the message's key is paused. */
+    /**
+     * Present for an extended lease if the topic's receiving or the message's key is paused. It is
+     * omitted if the request has an `Idempotency-Key`.
+     */
     paused: z.literal(true).exactOptional(),
   }),
   object({
