@@ -6,21 +6,25 @@ import { readable } from '../observations/write-only.ts';
 import type { CompletedMessage, PlacedMessage } from '../state/jobs/completed-page.ts';
 import { findCurrentDeadChild } from '../state/jobs/dead-children.ts';
 import { pendingStepsOf } from '../state/jobs/flow-rows.ts';
-import { Term } from '../state/jobs/job-index.ts';
+import { POSITION_END, Term } from '../state/jobs/job-index.ts';
 import { findRetryingStep } from '../state/jobs/open-steps.ts';
 import { leaseEnd } from '../state/leases/leases.ts';
 import type { DeadLetter } from '../state/messages/dead-letter-table.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
+import { type Topic, hasKeyedReady, liveCount } from '../state/topics/topic.ts';
 import type { MessageRun } from '../store/message-run.ts';
 import type { FlowStep } from '../views/job-view.ts';
 import type { ObstaclesView, PeekPage, PeekRange, PeekedMessage } from '../views/queue-view.ts';
 import {
   type NextSequence,
   findLast,
+  mergeSearches,
+  searchAllDelayed,
   searchDelayed,
+  searchKey,
   searchLive,
   searchReady,
+  searchSorted,
 } from './sequence-search.ts';
 
 /** Returns whether a message waits for a retry, unlike one that was published with a delay. */
@@ -115,7 +119,7 @@ function peekCompleted(topic: Topic, range: PeekRange, state: QueueState): PeekP
   const isForward = range.order === 'oldest';
   const isPastEnd = (at: number): boolean => (isForward ? at >= until : at < since);
   for (const found of isForward
-    ? state.completed.after(topic, range.after)
+    ? findOldestCompleted(topic, range, state)
     : findNewestCompleted(topic, range, state)) {
     if (typeof found !== 'number' && isPastEnd(found.completion.at)) break;
     const isFull = messages.length >= range.limit || bytes >= bytesMax;
@@ -129,6 +133,29 @@ function peekCompleted(topic: Topic, range: PeekRange, state: QueueState): PeekP
     bytes += typedCostOf(found.message.job);
   }
   return { messages, next: undefined };
+}
+
+/** Yields the completed messages after a place that may have the range's key. Works like `findByKey`, but oldest first. */
+function* findOldestCompleted(
+  topic: Topic,
+  { after, key }: PeekRange,
+  { completed, jobIndex }: QueueState,
+): Generator<PlacedMessage | number> {
+  const { completedFrom = Infinity } = topic.index ?? {};
+  for (const found of completed.after(topic, after)) {
+    const place = typeof found === 'number' ? found : found.place;
+    if (key !== undefined && place >= completedFrom) break;
+    yield found;
+  }
+  if (key === undefined || completedFrom === Infinity) return;
+  // The index is sorted newest first, so the oldest entry is the last one of the mirrored positions.
+  const next: NextSequence = (mirrored) => {
+    const [place] = jobIndex.find(topic.slot, Term.key(key), POSITION_END - mirrored);
+    return place === undefined ? undefined : POSITION_END - place;
+  };
+  let mirrored = findLast(next, 0, POSITION_END - Math.max(after + 1, completedFrom));
+  for (; mirrored !== undefined; mirrored = findLast(next, 0, mirrored - 1))
+    yield completed.at(topic, POSITION_END - mirrored) ?? POSITION_END - mirrored;
 }
 
 function findNewestCompleted(topic: Topic, { after, until, key }: PeekRange, state: QueueState) {
@@ -190,6 +217,16 @@ function findLiveStart(
   return low;
 }
 
+/**
+ * Returns the key whose own list should find the ready messages of a range. A scan reads ahead, which is several times
+ * cheaper per message, so it is better if the list would not skip most messages. Only ready messages are listed by key.
+ */
+function findUsefulKey(topic: Topic, { key, state }: SequenceRange): string | undefined {
+  if (key === undefined || (state !== 'ready' && state !== 'all')) return undefined;
+  const others = state === 'all' ? topic.leases.size + topic.delayed.count : 0;
+  return 2 * (topic.ready.keys.countOf(key) + others) <= liveCount(topic) ? key : undefined;
+}
+
 function finderOf(topic: Topic, range: SequenceRange, state: QueueState): Finder {
   const { dead, leases, live, lastSequence } = topic;
   const start = findLiveStart(topic, range);
@@ -198,10 +235,23 @@ function finderOf(topic: Topic, range: SequenceRange, state: QueueState): Finder
   const findLive: Finder = (after) =>
     peekLive(topic, live.first(Math.max(after, start) + 1, lastSequence), state);
   const findDead: Finder = (after) => peekDead(dead.after(after));
+  const findBy =
+    (next: NextSequence): Finder =>
+    (after) => {
+      const sequence = next(Math.max(after, start), lastSequence);
+      return sequence === undefined ? undefined : peekLive(topic, live.find(sequence), state);
+    };
+  const key = findUsefulKey(topic, range);
   switch (range.state) {
-    case 'all':
-      return mergedFinder(findLive, findDead, range.after);
+    case 'all': {
+      if (key === undefined) return mergedFinder(findLive, findDead, range.after);
+      // A page examines fewer leases than these, and the merge looks one ahead.
+      const leased = leases.above(start, MESSAGES_PER_COMMAND_MAX + 1);
+      const searches = [searchKey(topic, key), searchSorted(leased), searchAllDelayed(topic)];
+      return mergedFinder(findBy(mergeSearches(searches)), findDead, range.after);
+    }
     case 'ready': {
+      if (key !== undefined) return findBy(searchKey(topic, key));
       const next = searchReady(topic, (from, through) => live.first(from + 1, through)?.sequence);
       return (after) => {
         const found = findLive(after);
@@ -264,7 +314,15 @@ function createBackwardFinder(
   const searches: ReturnType<typeof descend>[] = [];
   if (range.state === 'dead' || range.state === 'all')
     searches.push(descend((after) => topic.dead.sequenceAfter(after), 0, end));
-  if (range.state !== 'dead') {
+  const key = findUsefulKey(topic, range);
+  if (key !== undefined) {
+    searches.push(descend(searchKey(topic, key), liveStart, liveEnd));
+    if (range.state === 'all') {
+      const leased = topic.leases.below(liveEnd + 1, MESSAGES_PER_COMMAND_MAX).toReversed();
+      for (const next of [searchSorted(leased), searchAllDelayed(topic)])
+        searches.push(descend(next, liveStart, liveEnd));
+    }
+  } else if (range.state !== 'dead') {
     let next = searchLive(topic);
     if (range.state === 'ready') next = searchReady(topic, next);
     else if (range.state !== 'all') next = searchDelayed(topic, range.state);

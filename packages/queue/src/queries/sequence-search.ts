@@ -42,15 +42,55 @@ export function searchReady(topic: Topic, nextLive: NextSequence): NextSequence 
   };
 }
 
+/** Finds the ready messages of one key. */
+export function searchKey({ ready }: Topic, key: string): NextSequence {
+  const search = ready.keys.search(key);
+  return (after) => {
+    const sequence = search(after);
+    return sequence === Infinity ? undefined : sequence;
+  };
+}
+
+/** Finds the sequences of an ascending list. */
+export const searchSorted =
+  (sequences: Float64Array): NextSequence =>
+  (after) => {
+    let [low, high] = [0, sequences.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((sequences[middle] ?? Infinity) > after) high = middle;
+      else low = middle + 1;
+    }
+    return sequences[low];
+  };
+
+/** Finds the sequences of several sets. `after` must never decrease, because a search is repeated only once it is passed. */
+export function mergeSearches(searches: readonly NextSequence[]): NextSequence {
+  let firsts = searches.map(() => 0);
+  return (after, through) => {
+    firsts = firsts.map((first, at) =>
+      first > after ? first : (searches[at]?.(after, through) ?? Infinity),
+    );
+    const first = Math.min(...firsts);
+    return first === Infinity ? undefined : first;
+  };
+}
+
+/** Finds the delayed and waiting messages of every kind. */
+export const searchAllDelayed =
+  ({ delayed }: Topic): NextSequence =>
+  (after) =>
+    delayed.after(after);
+
 type DelayedState = Extract<PeekRange['state'], DelayKind | 'delayed' | 'step-retrying'>;
 
 export const isDelayedState = (state: PeekRange['state']): state is DelayedState =>
   ['delayed', 'retrying', 'scheduled', 'waiting', 'step-retrying'].includes(state);
 
 /** Finds delayed or waiting messages. Until the index is complete, this finds those of every kind. */
-export function searchDelayed({ delayed }: Topic, state: DelayedState): NextSequence {
-  const { isComplete, lists } = readable(delayed.index);
-  if (!isComplete) return (after) => delayed.after(after);
+export function searchDelayed(topic: Topic, state: DelayedState): NextSequence {
+  const { isComplete, lists } = readable(topic.delayed.index);
+  if (!isComplete) return searchAllDelayed(topic);
   if (state !== 'delayed') return (after) => lists[state].after(after);
   return (after) => {
     const [retrying, scheduled] = [lists.retrying.after(after), lists.scheduled.after(after)];

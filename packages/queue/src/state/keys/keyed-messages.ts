@@ -1,4 +1,4 @@
-import { HELD_JOBS_MAX, PRIORITY_MAX } from '../../limits.ts';
+import { HELD_JOBS_MAX, KEY_BYTES_MAX, PRIORITY_MAX } from '../../limits.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../../message/delivery-history.ts';
 import type { MessageMeta } from '../../message/message.ts';
 import { ensure } from '../../store/store-map.ts';
@@ -123,6 +123,18 @@ export class KeyedMessages {
 
   find(name: string): Readonly<KeyRecord> | undefined {
     return this.#table.find(name);
+  }
+
+  /** Returns the number of a key's ready messages. */
+  countOf(name: string): number {
+    // A reader can ask for any text, but the store cannot look up a very long one.
+    return Buffer.byteLength(name) > KEY_BYTES_MAX ? 0 : (this.#table.find(name)?.count ?? 0);
+  }
+
+  /** Works like `PagedList.search` for the sequences of a key's ready messages. */
+  search(name: string): (after: number) => number {
+    const key = this.countOf(name) === 0 ? undefined : this.#table.find(name);
+    return key?.messages.search() ?? (() => Infinity);
   }
 
   historyOf(

@@ -45,6 +45,14 @@ export class PriorityLists {
     return undefined;
   }
 
+  /** Works like `PagedList.search` for the messages of all priorities. It leaves no list open. */
+  search(): (after: number) => number {
+    const searches = Array.from({ length: PRIORITY_MAX + 1 }, (_, priority) =>
+      (this.#lists[priority] ?? this.#load(priority)).search(),
+    );
+    return (after) => Math.min(...searches.map((search) => search(after)));
+  }
+
   findUnpacked(sequence: number, priority: number): KeyedEntry | undefined {
     return this.#open(priority).findUnpacked(sequence);
   }
@@ -77,12 +85,16 @@ export class PriorityLists {
   }
 
   #open(priority: number): PagedList<KeyedEntry> {
+    return (this.#lists[priority] ??= this.#load(priority));
+  }
+
+  #load(priority: number): PagedList<KeyedEntry> {
     const loaded = this.#loaded;
-    return (this.#lists[priority] ??= new PagedList(this.#space, priority, {
+    return new PagedList(this.#space, priority, {
       entries: [],
       headCount: 0,
       storedCount: priority <= this.#storedThrough ? Infinity : 0,
       floor: priority === loaded.priority ? Math.max(loaded.first - 1, 0) : 0,
-    }));
+    });
   }
 }

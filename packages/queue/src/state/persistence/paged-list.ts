@@ -101,6 +101,26 @@ export class PagedList<Entry extends ListEntry> {
     yield* entries.slice(headCount);
   }
 
+  /**
+   * Returns a function that finds the first number above its argument, or `Infinity`. The function changes no row and
+   * remembers the last one that it read, so it is valid only until the list changes.
+   */
+  search(): (after: number) => number {
+    // The row that answers every search from `start` up to, but not including, `end`.
+    let page = { start: 0, end: this.#storedCount === 0 ? Infinity : 0, numbers: [] as number[] };
+    return (after) => {
+      if (after < page.start || after >= page.end) {
+        const row = this.#rowAfter(after);
+        const end = row === undefined ? Infinity : lastU64Of(row.key);
+        const entries = row === undefined ? [] : this.#space.format.decode(end, row.value);
+        const numbers = entries.map(({ number }) => number);
+        page = { start: Math.min(after, numbers[0] ?? after), end, numbers };
+      }
+      const stored = page.numbers.find((number) => number > after) ?? Infinity;
+      return Math.min(stored, this.#numberAt(this.#positionOf(after + 1)));
+    };
+  }
+
   /** Returns an entry if it is in memory or is the last one in its row, as every entry that cannot be packed is. */
   findUnpacked(number: number): Entry | undefined {
     const { rows, format } = this.#space;
