@@ -41,10 +41,24 @@ describe('A client', () => {
     async (name) => {
       await using node = await startRefusing();
       await using client = connect(node.url);
-      const error = await errorOf(client.topics[name]('t', { key: undefined as never }));
-      expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
+      const own = { key: undefined as never };
+      for (const options of [own, Object.create(own) as typeof own]) {
+        const error = await errorOf(client.topics[name]('t', options));
+        expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
+      }
     },
   );
+
+  it.each<[object, (client: RrmqClient, options: never) => Promise<unknown>]>([
+    [{ state: 'dead' }, ({ topics }, options) => topics.purge('t', options)],
+    [{ max: 1 }, (client, options) => client.topic('t').deadLetters.redrive(options)],
+    [{ filter: { region: ['eu'] } }, ({ topics }, options) => topics.subscribe('t', 's', options)],
+  ])('sends the inherited filter %j', async (filter, call) => {
+    await using node = await startRefusing();
+    await using client = connect(node.url);
+    await errorOf(call(client, Object.create(filter) as never));
+    expect(node.seen.map((each): unknown => JSON.parse(each.body))).toEqual([filter]);
+  });
 
   it.each([
     [{}, 'true'],
