@@ -2,7 +2,8 @@ import type { V1EndpointName } from './v1-endpoints.ts';
 
 /**
  * The `/v1` endpoints that bypass Express in the server and got in the SDK, because those libraries would take most of
- * a request's CPU time. These endpoints are part of running a job, or typically serve a client's first request.
+ * a request's CPU time. Applications call these endpoints for each job, flow, key or schedule, or as their first request.
+ * The server tries them in this order.
  */
 export const FAST_ROUTES: readonly V1EndpointName[] = [
   'putTopic',
@@ -29,4 +30,25 @@ export const FAST_ROUTES: readonly V1EndpointName[] = [
   'getTopic',
   'listSteps',
   'getFlow',
+  'publishFlow',
+  'getDependencies',
+  'getFlowStep',
+  'cancelFlow',
+  'addChildren',
+  'listChildren',
+  'updateJob',
+  'patchMessage',
+  'cancelMessage',
+  'replayMessage',
+  'changeMessages',
+  'peekMessages',
+  'countMessages',
+  'pauseTopic',
+  'resumeTopic',
+  'putSchedule',
+  'getSchedule',
+  'pauseSchedule',
+  'resumeSchedule',
+  'runSchedule',
+  'deleteSchedule',
 ];

@@ -47,7 +47,7 @@ export interface FastHttpHead {
 const HEAD_BYTES_MAX = 4096;
 const END = '\r\n\r\n';
 
-const REQUEST_LINE = /^(GET|PUT|POST) (\/[!-~]*) HTTP\/1\.1$/;
+const REQUEST_LINE = /^(GET|PUT|POST|PATCH|DELETE) (\/[!-~]*) HTTP\/1\.1$/;
 /** Matches a header line. The pattern accepts only a subset of what RFC 9110 allows (§5.5 and §5.6.2). */
 const FIELD = /^([A-Za-z][A-Za-z0-9-]*): ?((?:[!-~](?:[ -~]*[!-~])?)?)$/;
 const CONNECTION = new RegExp(`^(?:keep-alive|close|${HOLD.option})$`, 'i');
