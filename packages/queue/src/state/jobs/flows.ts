@@ -4,6 +4,8 @@ import { Cache } from '../../collections/cache.ts';
 import { patch } from '../../collections/patch.ts';
 import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
 import { isChildPosition, toChildPosition } from '../../message/child-positions.ts';
+import { CancelledTopics } from '../../observations/cancelled-topics.ts';
+import type { WriteOnly } from '../../observations/write-only.ts';
 import {
   RowKind,
   endOf,
@@ -172,6 +174,7 @@ const NO_LEDGER: SizeLedger = { isCounted: () => false, add: () => undefined };
  */
 export class Flows {
   readonly record: FlowsRecord;
+  readonly cancelledTopics: WriteOnly<CancelledTopics>;
   readonly #rows: Rows;
   readonly #ledger: SizeLedger;
   readonly #index: JobIndex;
@@ -183,6 +186,7 @@ export class Flows {
 
   constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS, ledger = NO_LEDGER) {
     this.record = { ...record };
+    this.cancelledTopics = new CancelledTopics(record.created);
     this.#rows = rows;
     this.#ledger = ledger;
     this.#index = new JobIndex(rows);
@@ -498,13 +502,17 @@ export class Flows {
   queueCancellation(at: number, task: FlowTask): void {
     this.queue(at, task);
     this.#cancelsThrough = at;
+    const own = task.kind === 'scan' ? undefined : this.step({ flow: task.flow, position: 0 });
+    this.cancelledTopics.start(task.flow, own?.topicNumber);
   }
 
   /** See `QueueView.isCancelling`. `now` is the time of the last applied entry. */
   isCancelling(now: number): boolean {
     this.#cancelsThrough ??= now;
-    if (this.#cancelsThrough > 0 && (this.firstTask?.at ?? Infinity) > this.#cancelsThrough)
+    if (this.#cancelsThrough > 0 && (this.firstTask?.at ?? Infinity) > this.#cancelsThrough) {
       this.#cancelsThrough = 0;
+      this.cancelledTopics.end();
+    }
     return this.#cancelsThrough > 0;
   }
 
