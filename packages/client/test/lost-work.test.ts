@@ -19,10 +19,14 @@ interface Settle {
 interface Given {
   readonly deliveries?: number;
   readonly failures?: number;
+  readonly crashes?: number;
+  readonly expiredLeases?: number;
+  readonly maxCrashes?: number;
+  readonly dedupUntil?: 'started';
 }
 
 /** Starts a node that delivers these messages once, rejects acks if `isOver` is set, and records settlements in order. */
-async function nodeWith(given: readonly Given[], isOver = false) {
+async function nodeWith(given: readonly Given[], isOver = false, topic: object = {}) {
   const settled: string[] = [];
   let isAsked = false;
   const node = await V1Node.startAlone(({ call, body, headers }, response) => {
@@ -57,6 +61,7 @@ async function nodeWith(given: readonly Given[], isOver = false) {
         ...(ok ? {} : { code: 'lease-lost' }),
       })),
       maxFailures: 3,
+      ...topic,
       messages,
     };
     setTimeout(() => json(response, 200, answer), isFirst || answers.length > 0 ? 0 : 20);
@@ -137,6 +142,47 @@ describe('a message that may be crashing its consumers', () => {
     client.topic('t').consume(() => before.push([...settled]), options);
     await until(() => before.length === 3);
     expect(before).toEqual([[], ['ack 0', 'extend 1'], ['ack 0', 'extend 1']]);
+  });
+});
+
+describe('a job with maxCrashes', () => {
+  const counting = { maxCrashes: 3, countsUnreportedCrashes: true };
+
+  it.each<[string, Given, object, boolean]>([
+    ['has never crashed', {}, counting, false],
+    ['has its own limit of 3', { maxCrashes: 3 }, { ...counting, maxCrashes: 1 }, false],
+    ['has one attempt left', { failures: 2 }, counting, false],
+    ['was released twice', { deliveries: 3 }, counting, false],
+    ['has crashed once', { deliveries: 2, crashes: 1 }, counting, true],
+    ['has its own limit of 2', { maxCrashes: 2 }, counting, true],
+    ['has a limit of 1', {}, { ...counting, maxCrashes: 1 }, true],
+    ['frees its dedup ID when it starts', { dedupUntil: 'started' }, counting, true],
+    ['is in a cluster that holds an older version', {}, { maxCrashes: 3 }, true],
+  ])('that %s is announced only if it must be', async (_title, given, topic, isAnnounced) => {
+    const { node, settled } = await nodeWith([given], false, topic);
+    await using only = node;
+    await using client = connect([only.url]);
+    const before: string[][] = [];
+    client.topic('t').consume(() => before.push([...settled]), options);
+    await until(() => before.length === 1);
+    expect(before).toEqual([isAnnounced ? ['extend 0'] : []]);
+  });
+
+  it('is no suspect if only an unreported crash has counted', async () => {
+    const buffered = { deliveries: 3, crashes: 1, expiredLeases: 2 };
+    const { node } = await nodeWith([buffered, buffered], false, counting);
+    await using only = node;
+    await using client = connect([only.url]);
+    let started = 0;
+    const handler = async (): Promise<void> => {
+      started += 1;
+      await until(() => started === 2);
+    };
+    const errors: unknown[] = [];
+    const onError = (error: unknown): unknown => errors.push(error);
+    client.topic('t').consume(handler, { ...options, concurrency: 2, onError });
+    await until(() => started === 2);
+    expect(errors).toEqual([]);
   });
 });
 

@@ -283,8 +283,8 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
     });
 
     it('completes no job behind a rejection that an expired lease has voided', async () => {
-      // With `maxCrashes`, the cluster knows that the jobs have started, so it accepts late acks.
-      await createTopic(0, { leaseMs: HOUR_MS, maxCrashes: 5 });
+      // With `maxCrashes: 2`, the cluster knows that the jobs have started, so it accepts late acks.
+      await createTopic(0, { leaseMs: HOUR_MS, maxCrashes: 2 });
       const [, rejected = ''] = await publishKeys('a', 'a', 'a', 'a');
       let calls = 0;
       const { batches } = await start(BY_KEY, async () => {

@@ -477,25 +477,26 @@ describe('a bad job', () => {
     expect([batches, (await readStats()).dead]).toEqual([[numbers(5)], 5]);
   });
 
-  it.each([{ maxFailures: 3 }, { maxFailures: 1, maxCrashes: 2 }])(
-    'that crashes its process dies alone, with %o',
-    async (settings) => {
-      await createTopic(numbers(5), { ...QUICK_RETRIES, ...settings, leaseMs: 60_000 });
-      const worker = `
+  it.each([
+    { maxFailures: 3 },
+    { maxFailures: 1, maxCrashes: 2 },
+    { maxFailures: 1, maxCrashes: 3 },
+  ])('that crashes its process dies alone, with %o', async (settings) => {
+    await createTopic(numbers(5), { ...QUICK_RETRIES, ...settings, leaseMs: 60_000 });
+    const worker = `
         const crash = () => process.kill(process.pid, 'SIGKILL');
         topic.consumeBatch((jobs) => jobs.some(({ body }) => body === 2) && crash());
         setInterval(async () => {
           const { stats } = await connect('${queue.url}').topics.get('jobs');
           if (stats.acked + stats.dead === 5) process.exit();
         }, 200);`;
-      await until('a worker ends normally', async () => {
-        const { code } = await runWorker(worker);
-        await queue.advance(60_000, { waitForConsumers: false });
-        return code === 0;
-      });
-      expect(await readStats()).toMatchObject({ acked: 4, dead: 1 });
-    },
-  );
+    await until('a worker ends normally', async () => {
+      const { code } = await runWorker(worker);
+      await queue.advance(60_000, { waitForConsumers: false });
+      return code === 0;
+    });
+    expect(await readStats()).toMatchObject({ acked: 4, dead: 1 });
+  });
 });
 
 describe.each([{}, { concurrency: 1000 }])('jobs that must run alone, with %o', (limits) => {

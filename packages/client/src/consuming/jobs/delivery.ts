@@ -123,7 +123,10 @@ export class Delivery<Body = unknown, Result = unknown> {
   readonly deliveries: number;
   /** Number of earlier failed attempts. */
   readonly failures: number;
-  /** Number of earlier crashes that counted toward `maxCrashes` instead of `failures`. */
+  /**
+   * Number of earlier crashes that counted toward `maxCrashes` instead of `failures`. With a limit of 3 or more, the job
+   * may only have been prefetched during the first one.
+   */
   readonly crashes: number;
   /** Time the initial lease expires, as an RFC 3339 string. Extending the lease does not update this value. */
   readonly leaseExpiresAt: string;

@@ -651,9 +651,18 @@ export class Prefetcher<Body> {
     const { extender } = this.leases;
     this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, respondedMs);
     const bytesEach = Math.ceil(countBytes(reply) / messages.length);
-    const { backoff, ordered } = received;
+    const { countsUnreportedCrashes, backoff, ordered } = received;
     const settler = this.leases;
-    const origin = { settler, maxFailures, maxCrashes, backoff, retains, ordered, bytesEach };
+    const origin = {
+      settler,
+      maxFailures,
+      maxCrashes,
+      countsUnreportedCrashes,
+      backoff,
+      retains,
+      ordered,
+      bytesEach,
+    };
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();
@@ -671,16 +680,16 @@ export class Prefetcher<Body> {
   }
 }
 
-/** Returns whether a crash of the job must be counted, or whether its start frees its `dedupId`. */
+/** Returns whether a crash that must be counted needs a report of the job's start, or whether the start frees its `dedupId`. */
 function needsAnnouncement(record: JobRecord): boolean {
-  const { deliveries, failures, dedupUntil } = record.job;
+  const { deliveries, failures, crashes, dedupUntil } = record.job;
   const isLastAttempt = record.isLastAttempt();
   // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
   if (isLastAttempt === undefined) return false;
+  if (dedupUntil === 'started') return true;
+  if (record.crashLimit !== undefined) return crashes > 0 || !record.countsUnreportedCrash;
   const unexplained = deliveries - 1 - failures;
-  const countsCrash =
-    unexplained >= UNEXPLAINED_MAX || isLastAttempt || record.crashLimit !== undefined;
-  return countsCrash || dedupUntil === 'started';
+  return unexplained >= UNEXPLAINED_MAX || isLastAttempt;
 }
 
 const countBytes = ({ body, bodies }: ReplyBody): number => body.length + (bodies?.length ?? 0);

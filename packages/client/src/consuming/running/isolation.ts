@@ -184,6 +184,8 @@ const hasFailed = (record: JobRecord): boolean =>
 
 function isSuspect(record: JobRecord): boolean {
   if (record.expiredLeases < 2) return false;
+  // The first crash may have hit the job in the buffer, and any later start was announced.
+  if (record.countsUnreportedCrash) return record.job.crashes > 1;
   // If every start of a job is announced and none has failed, the job was only prefetched when its leases expired.
   const isAnnounced = record.crashLimit !== undefined || diesOfCrash(record);
   return !isAnnounced || hasFailed(record);
