@@ -90,7 +90,7 @@ export const FAILURES: Scenarios<BullSide> = {
       return { ran: await side.finish(), completed: await side.labels('completed') };
     },
   },
-  // Neither side sets a limit, so this also checks that the guide's settings match BullMQ's default.
+  // The peer sets no limit, so this also checks that `maxCrashes: 2` matches BullMQ's default, as the guide says.
   'Recover from a crash': {
     expected: { ran: ['crash', 'once', 'crash', 'crash'], failed: ['twice'] },
     async peer(side) {
@@ -105,6 +105,7 @@ export const FAILURES: Scenarios<BullSide> = {
       return { ran: side.ran, failed: await side.labels('failed') };
     },
     async rrmq(side) {
+      await side.configure({ maxCrashes: 2 });
       for (const [label, crashes] of Object.entries({ once: 1, twice: 2 })) {
         await side.add(label);
         for (let count = 0; count < crashes; count += 1) await side.crash({ leaseMs: 1000 });
@@ -116,16 +117,16 @@ export const FAILURES: Scenarios<BullSide> = {
     },
   },
   'Limit crashes': {
-    expected: { ran: ['crash'], failed: ['a'] },
+    expected: { ran: ['crash', 'crash', 'crash'], failed: ['a'] },
     async peer(side) {
-      await side.add('a', { attempts: 3 });
-      await side.crash({ ...QUICK_STALLS, maxStalledCount: 0 });
-      side.work({ stalledInterval: 250, maxStalledCount: 0 });
+      await side.add('a', { attempts: 5 });
+      for (const _ of [1, 2, 3]) await side.crash({ ...QUICK_STALLS, maxStalledCount: 2 });
+      side.work({ stalledInterval: 250, maxStalledCount: 2 });
       return { ran: await side.finish(), failed: await side.labels('failed') };
     },
     async rrmq(side) {
-      await side.add('a', { maxFailures: 3, maxCrashes: 0 + 1 });
-      await side.crash({ leaseMs: 1000 });
+      await side.add('a', { maxFailures: 5, maxCrashes: 2 + 1 });
+      for (const _ of [1, 2, 3]) await side.crash({ leaseMs: 1000 });
       side.work();
       return { ran: await side.finish(), failed: await side.labels('dead') };
     },

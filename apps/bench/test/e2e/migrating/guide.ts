@@ -8,7 +8,7 @@ export interface Guide {
   readonly rows: readonly { task: string; peer: string; rrmq: string }[];
   /** The topic settings that imitate the library's defaults. */
   readonly settings: object;
-  /** The consumer options that imitate the library's defaults. */
+  /** The consumer options that imitate the library's defaults, if it needs any. */
   readonly options: object;
 }
 
@@ -21,8 +21,9 @@ export function readGuide(library: string): Guide {
       const [, task = '', peer = '', rrmq = ''] = line.split('|').map((cell) => cell.trim());
       return { task, peer, rrmq };
     });
-  const constants = /^const .*?^const options = .*?;$/ms.exec(text)?.[0] ?? '';
-  const defaults = runInNewContext(`${constants} ({ settings, options })`) as Omit<Guide, 'rows'>;
+  const constants = /^const .*?;\n$/ms.exec(text)?.[0] ?? '';
+  const code = `${constants} ({ settings, options })`;
+  const defaults = runInNewContext(code, { options: {} }) as Omit<Guide, 'rows'>;
   return { rows, ...defaults };
 }
 
