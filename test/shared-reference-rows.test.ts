@@ -49,8 +49,31 @@ function listCompleteRows(operation: Operation): string[] {
   return readRows({ text: rowTables(rows).join('\n\n') }).toSorted();
 }
 
+type Command = ReturnType<typeof buildProgram>;
+
+const listCommands = (parent: Command): Command[] =>
+  parent.commands
+    .filter((each) => parent.createHelp().visibleCommands(parent).includes(each))
+    .flatMap((each) => [each].concat(listCommands(each)));
+
+const commands = listCommands(buildProgram({} as Io, ''));
+
+const listOptions = (command: Command): string[] =>
+  command.options
+    .filter(({ hidden }) => !hidden)
+    .map((option) => plain(`${option.flags} | ${command.createHelp().optionDescription(option)}`));
+
+/** Returns the options of a new topic that the table of settings names in its second column. */
+function readSettingOptions(section: Section): string[] {
+  const flags = new Set(readRows(section).map((row) => row.split(' | ')[1]));
+  return commands
+    .filter((each) => pathOf(each) === 'rrmq topic create')
+    .flatMap(listOptions)
+    .filter((row) => flags.has(readName(row)));
+}
+
 /** Returns the body fields of a topic that the table of settings describes. That table has other columns. */
-function readSettings(section: Section): string[] {
+function readSettingFields(section: Section): string[] {
   const omitColumns = (row: string): string => row.replace(/ \|.*\| /, ': ');
   const settings = new Set(readRows(section).map(omitColumns));
   return placesOf(document)
@@ -63,6 +86,7 @@ function readSettings(section: Section): string[] {
 function followLink(from: Section, url: string): string[] {
   const [file = '', anchor] = url.split('#');
   const page = file === '' ? from.page : posix.join(posix.dirname(from.page), file);
+  const readSettings = from.page.includes('/cli/') ? readSettingOptions : readSettingFields;
   return sections
     .filter((each) => each.page === page && anchorOf(each.title) === anchor)
     .flatMap(anchor === 'topic-settings' ? readSettings : readAllRows);
@@ -125,21 +149,11 @@ describe('the HTTP API reference', () => {
 });
 
 describe('the CLI reference', () => {
-  type Command = ReturnType<typeof buildProgram>;
-  const listCommands = (parent: Command): Command[] =>
-    parent.commands
-      .filter((each) => parent.createHelp().visibleCommands(parent).includes(each))
-      .flatMap((each) => [each].concat(listCommands(each)));
-
-  it.each(listCommands(buildProgram({} as Io, '')).map((each) => [pathOf(each), each] as const))(
+  it.each(commands.map((each) => [pathOf(each), each] as const))(
     'leads from %s to each of its options',
     (path, command) => {
-      const help = command.createHelp();
-      const options = command.options
-        .filter(({ hidden }) => !hidden)
-        .map((option) => plain(`${option.flags} | ${help.optionDescription(option)}`));
       const own = sections.filter(({ title }) => title === path);
-      expect(own.map(readAllRows)).toEqual([options.toSorted()]);
+      expect(own.map(readAllRows)).toEqual([listOptions(command).toSorted()]);
     },
   );
 });

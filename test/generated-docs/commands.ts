@@ -3,7 +3,9 @@ import { pathOf } from '../../apps/cli/src/command.ts';
 import type { Io } from '../../apps/cli/src/io.ts';
 import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
 import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
+import { topicSettings } from '../../packages/contract/src/topics/topic-settings.ts';
 import { type Row, anchorOf, fenced, rowTables, table } from './markdown.ts';
+import { hasPlainOption } from './settings.ts';
 import { SharedRows, type SharedSection } from './shared-rows.ts';
 
 type Command = ReturnType<typeof buildCli>;
@@ -155,6 +157,16 @@ const urlOf = (title: string, file: string): string => `${file}#${anchorOf(title
 const shortenLinks = (block: string): string =>
   block.startsWith('|') ? block : block.replaceAll(/(?<=`)-\w, | [<[]\S+[>\]](?=`)/g, '');
 
+/** Returns the options of `rrmq topic create` that the table of topic settings names. */
+const listSettingOptions = (): Row[] =>
+  listCommands(cli)
+    .flatMap(listCommands)
+    .filter((each) => pathOf(each) === 'rrmq topic create')
+    .flatMap((each) => listOptions(each))
+    .filter(({ name }) =>
+      topicSettings.some((each) => hasPlainOption(each) && each.flag === name.split(' ')[0]),
+    );
+
 function renderCliPages(): Map<string, string[]> {
   const shared = new SharedRows();
   const allRows = listAllOptions(cli);
@@ -166,6 +178,11 @@ function renderCliPages(): Map<string, string[]> {
       shared.renderShared(section, urlOf(section.title, SHARED_FILE), allRows),
     ),
   ]);
+  shared.addShared(
+    'Topic settings',
+    '../settings-and-limits.md#topic-settings',
+    listSettingOptions(),
+  );
   // Readers expect the options of a job at `rrmq publish`, although `rrmq schedule` is listed earlier.
   const isPublish = (command: Command): number => Number(command.name() === 'publish');
   for (const command of listCommands(cli).toSorted((a, b) => isPublish(b) - isPublish(a))) {

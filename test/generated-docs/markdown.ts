@@ -42,13 +42,19 @@ export const rowTables = (rows: readonly Row[]): string[] =>
     ),
   );
 
+/** Matches the description of a header for a message option. The endpoint's text says once which messages it affects. */
+const OPTION_HEADER = /^Sets the (`\S+`) of each published message that has none\./;
+
 export function parameterRows({ parameters = [] }: Operation, schemas: Schemas): Row[] {
   return parameters
     .filter(({ name, in: where }) => where !== 'path' && !COMMON_PARAMETERS.includes(name))
     .map((parameter) => ({
       head: parameter.in === 'header' ? HEADER_HEAD : QUERY_HEAD,
       name: parameter.name,
-      cells: [describeType(parameter.schema, schemas), parameter.description],
+      cells: [
+        describeType(parameter.schema, schemas),
+        parameter.description.replace(OPTION_HEADER, 'Sets $1.'),
+      ],
       isRequired: parameter.required === true,
     }));
 }

@@ -71,7 +71,7 @@ const PAGES: readonly Page[] = [
     file: 'steps.md',
     title: 'Durable steps',
     tag: 'Steps',
-    operations: /^(?:addChildren|listChildren)$/,
+    operations: /^listChildren$/,
   },
   { file: 'flows.md', title: 'Flows', tag: 'Flows' },
   { file: 'subscriptions.md', title: 'Subscriptions', tag: 'Subscriptions' },

@@ -3,7 +3,8 @@
 import type { Place } from '../../packages/contract/src/openapi/specification.ts';
 import { type Row, type Schemas, bodyRows, isInside } from './markdown.ts';
 
-export const SDK_OPERATIONS = /^(?:recordStepBatch|getStepChanges|resumeJob|getOutputChecksums)$/;
+export const SDK_OPERATIONS =
+  /^(?:recordStepBatch|getStepChanges|resumeJob|addChildren|getOutputChecksums)$/;
 
 interface Selection {
   /** The first words of each paragraph. */
@@ -41,12 +42,13 @@ const SELECTIONS: Readonly<Record<string, Selection>> = {
       'steps[].rank',
       'steps[].started',
       'steps[].reopen',
+      'steps[].children',
       'afterRevision',
       'ordered',
       'optional',
       'differences',
     ],
-    pointer: 'The SDKs send [further fields] to keep the order of parallel steps.',
+    pointer: 'The SDKs send [further fields] to order parallel steps and to call many children.',
   },
 };
 

@@ -36,6 +36,10 @@ function describeDefault({ kind, default: value }: TopicSetting): string {
   return kind === 'duration' ? duration(value) : count(value);
 }
 
+/** Checks whether the CLI takes a setting's value as it is. The other options have a syntax that their help explains. */
+export const hasPlainOption = ({ flag, kind }: TopicSetting): boolean =>
+  flag !== null && !['rate', 'exceptions', 'tags'].includes(kind);
+
 const describeSetting = (path: keyof typeof TOPIC_SETTINGS): string =>
   describeValues({ ...TOPIC_SETTINGS[path], path });
 
@@ -71,9 +75,10 @@ const rateFields = fieldDescriptions.get(rateSchema) ?? {};
 export const settingSections = {
   'topic-settings': [
     table(
-      ['Setting', 'Default', 'Values', 'Description'],
+      ['Setting', 'CLI option', 'Default', 'Values', 'Description'],
       topicSettings.map((each) => [
         code(each.path),
+        hasPlainOption(each) ? code(each.flag) : '',
         describeDefault(each),
         describeValues(each),
         each.description,
