@@ -25,6 +25,7 @@ from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
 from .._consuming.timeouts import UNWIND_SECONDS, TimeLimit
 from .._errors import RrmqError
+from .._handlers.settlements import Settlement
 from .._messages.delivery import Delivery, suspect_ids
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now
@@ -79,6 +80,8 @@ class Child(Observer):
         self.slots = SharedSlots(settings.max_concurrency) if settings.max_concurrency else None
         # The timed-out handlers that have not ended. A job that started now would delay their kill.
         self._timed_out: set[Delivery] = set()
+        # The jobs whose unconfirmed outcomes the supervisor could not send.
+        self._unsaved: set[Delivery] = set()
         self._sharing = threading.Lock()
         self._sending = threading.Lock()
         self._started_jobs = count(1)
@@ -123,6 +126,17 @@ class Child(Observer):
     def note_dropped(self, delivery: Delivery) -> None:
         if self._roster:
             self._roster.clear(delivery, LEASED)
+            self._unsaved.discard(delivery)
+
+    def note_decided(self, consumer: Consumer, settlement: Settlement) -> None:
+        if self._roster:
+            # Output must be stored before its ack, and the supervisor cannot get a client certificate.
+            can_send = not (settlement.delivery.has_emitted or consumer.transport.options.get("ssl_context"))
+            if not (can_send and self._roster.finish(settlement)):
+                self._unsaved.add(settlement.delivery)
+
+    def has_unsaved_outcome(self) -> bool:
+        return bool(self._unsaved)
 
     def note_batch(self, deliveries: Iterable[Delivery], *, is_ordered: bool) -> None:
         if self._roster:

@@ -16,7 +16,19 @@ from .._handlers.reports import describe_job
 from .._handlers.settlements import Kind
 from .leases import WorkerClient, extend_leases, settle_leases
 from .protocol import BEAT_SECONDS, EXIT_SECONDS
-from .roster import FAILED, LAST_ATTEMPT, LEASED, ORDERED, OVERDUE, REJECTS, RUNNING, STARTED, Entry, Roster
+from .roster import (
+    FAILED,
+    FINISHED,
+    LAST_ATTEMPT,
+    LEASED,
+    ORDERED,
+    OVERDUE,
+    REJECTS,
+    RUNNING,
+    STARTED,
+    Entry,
+    Roster,
+)
 
 # A child that is silent for this long has a handler that holds the GIL or blocks the event loop.
 FROZEN_SECONDS = 3 * BEAT_SECONDS
@@ -62,6 +74,16 @@ class JobTracker:
     def read_remains(self) -> None:
         """Reads every job of a child that has exited."""
         self._read(LEASED | RUNNING | OVERDUE)
+
+    async def settle_finished(self, seconds: float) -> None:
+        """Sends the outcomes that an ended child has left unconfirmed, and forgets their jobs."""
+        finished: dict[int, list[Entry]] = {}
+        for job in (each for each in self._jobs if each.has(FINISHED)):
+            finished.setdefault(job.worker, []).append(job)
+        self._jobs = [each for each in self._jobs if not each.has(FINISHED)]
+        await asyncio.gather(
+            *(self.workers[key].send_outcomes(jobs, seconds) for key, jobs in finished.items())
+        )
 
     def describe(self, job: Entry) -> str:
         return describe_job(job.id, job.name, self.workers[job.worker].topic)
@@ -141,7 +163,10 @@ class JobTracker:
             self._extending = asyncio.create_task(self._extend(jobs, is_complete=self._is_frozen))
 
     async def settle(self, culprit: Entry | None, *, is_hard: bool, releases: bool) -> None:
-        """Fails the jobs of an ended child that have exceeded a limit, and can release the others."""
+        """Fails the jobs of an ended child that have exceeded a limit, and releases its prefetched jobs.
+
+        With `releases`, it also releases the other jobs that had started.
+        """
         hard_reason = (
             f"The handler exceeded the hard timeout of {self._hard_timeout:g} s, so its process was killed."
         )
@@ -155,7 +180,7 @@ class JobTracker:
                 failures[job] = (job.limit.kind, job.limit.reason)
             elif is_culprit:
                 failures[job] = ("nack", hard_reason)
-            elif releases:
+            elif releases or not job.has(STARTED):
                 released.append(job)
         await settle_leases(self.workers, failures, released)
 

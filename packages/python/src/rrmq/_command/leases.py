@@ -5,14 +5,18 @@ import ssl
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import cast
+from urllib.parse import unquote
 
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import to_ms
-from .._common.json import Json
+from .._common.json import Json, parse_response
 from .._common.log import log
+from .._consuming.settler import Settler
 from .._errors import RrmqError
-from .._handlers.settlements import Kind
+from .._handlers.settlements import Kind, Settlement
 from .._messages.codec import encode
+from .._messages.delivery import Delivery
 from .._platform.connector import create_ssl_context
 from .._transport.transport import Transport, topic_path
 from .protocol import EXIT_SECONDS
@@ -24,8 +28,8 @@ def describe_client(transport: Transport) -> Json:
     context, authorities = transport.options.get("ssl_context"), ""
     with suppress(NotImplementedError):
         authorities = "".join(map(ssl.DER_cert_to_PEM_cert, context.get_ca_certs(True))) if context else ""
-    token, header = transport.token, transport.worker_header
-    return {"urls": transport.urls, "token": token, "authorities": authorities, "header": header}
+    name = unquote(transport.worker_header["RRMQ-Worker"])
+    return {"urls": transport.urls, "token": transport.token, "authorities": authorities, "name": name}
 
 
 @dataclass(frozen=True, eq=False)
@@ -37,15 +41,8 @@ class WorkerClient:
 
     async def post(self, action: str, *, is_ahead: bool = False, **body: object) -> bool:
         """Returns whether the cluster has responded."""
-        headers = {**self.client["header"], **({"Prefer": "fetch=ahead"} if is_ahead else {})}
-        context = None
-        if self.client["authorities"]:
-            context = create_ssl_context()
-            context.load_verify_locations(cadata=self.client["authorities"])
-        token = self.client["token"]
-        transport = Transport(
-            self.client["urls"], {"token": token, "ssl_context": context, "timeout": EXIT_SECONDS}
-        )
+        transport = self._connect(EXIT_SECONDS)
+        headers = {**transport.worker_header, **({"Prefer": "fetch=ahead"} if is_ahead else {})}
         try:
             await transport.request(topic_path(self.topic, action), encode(body), headers=headers)
         except RrmqError as error:
@@ -55,6 +52,40 @@ class WorkerClient:
         finally:
             await transport.close()
         return True
+
+    async def send_outcomes(self, jobs: list[Entry], seconds: float) -> None:
+        """Settles finished jobs as the child would have. The cluster counts a repeated settlement once."""
+        transport = self._connect(seconds)
+        settler = Settler(transport, self.topic, _ignore, _ignore, dict, _ignore)
+        settler.unsent.extend(map(_to_settlement, jobs))
+        settler.close()
+        try:
+            await asyncio.wait_for(settler.run(), seconds)
+        except asyncio.TimeoutError:
+            log.error("The supervisor cannot settle finished jobs in %r, so they may run again.", self.topic)
+        finally:
+            await transport.close()
+
+    def _connect(self, timeout: float) -> Transport:
+        context = None
+        if self.client["authorities"]:
+            context = create_ssl_context()
+            context.load_verify_locations(cadata=self.client["authorities"])
+        token, name = self.client["token"], self.client["name"]
+        return Transport(
+            self.client["urls"],
+            {"token": token, "ssl_context": context, "timeout": timeout, "worker_name": name},
+        )
+
+
+def _ignore(*_: object) -> None: ...
+
+
+def _to_settlement(job: Entry) -> Settlement:
+    kind, _, item = job.outcome.partition(b" ")
+    follow_ups = parse_response(item).get("publish", ()) if item else ()
+    delivery = Delivery({"id": job.id, "token": job.token}, None, None, False, None, 0, 0)
+    return Settlement(delivery, cast(Kind, kind.decode()), item, tuple(each["topic"] for each in follow_ups))
 
 
 def _split(jobs: Iterable[Entry]) -> Iterator[list[Entry]]:

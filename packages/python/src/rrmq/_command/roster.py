@@ -14,11 +14,15 @@ from time import monotonic
 from typing import IO, NamedTuple
 
 from .._consuming.timeouts import TimeLimit
+from .._handlers.settlements import Settlement
 from .._messages.delivery import Delivery
+from .ring import Ring
 
 # A process that holds more jobs at once omits the further ones. Only the used entries occupy memory.
 ENTRIES_MAX = 65_536
 TEXT_BYTES = 512
+# The space for the outcomes that the cluster has not confirmed yet.
+OUTCOMES_BYTES = 4 * 1024 * 1024
 
 # The job has a lease, and its handler has started.
 LEASED = 1
@@ -39,14 +43,17 @@ REJECTS = 256
 BATCHED = 512
 # Only the first unsettled job of that batch can fail, because the others must follow it.
 ORDERED = 1024
+# The roster has the job's outcome.
+FINISHED = 2048
 # An entry is free without any of these flags.
 _IN_USE = LEASED | RUNNING | OVERDUE
 
 _BEAT_AT, _KEPT_AT, _USED_COUNT, _OVERDUE_COUNT = _HEADER = range(4)
-_COLUMNS = 5
+_COLUMNS = 7
 _FLAGS_START = 8 * (len(_HEADER) + _COLUMNS * ENTRIES_MAX)
 _TEXTS_START = _FLAGS_START + 2 * ENTRIES_MAX
-_BYTES = _TEXTS_START + TEXT_BYTES * ENTRIES_MAX
+_OUTCOMES_START = _TEXTS_START + TEXT_BYTES * ENTRIES_MAX
+_BYTES = _OUTCOMES_START + OUTCOMES_BYTES
 
 
 def create_roster_file() -> IO[bytes]:
@@ -73,6 +80,8 @@ class Entry(NamedTuple):
     timeout: float
     overdue_at: float
     batch: float
+    # The kind and the encoded item of a finished job's settlement. It is reliable once the child has ended.
+    outcome: bytes
 
     @property
     def call(self) -> object:
@@ -96,13 +105,15 @@ class Roster:
         numbers = memoryview(self._memory)[:_FLAGS_START].cast("d")
         self._header = numbers[: len(_HEADER)]
         starts = range(len(_HEADER), len(numbers), ENTRIES_MAX)
-        columns = (numbers[start : start + ENTRIES_MAX] for start in starts)
-        self._leases, self._started_at, self._timeouts, self._overdue_at, self._batches = columns
+        columns = [numbers[start : start + ENTRIES_MAX] for start in starts]
+        self._leases, self._started_at, self._timeouts, self._overdue_at, self._batches = columns[:5]
+        self._outcome_starts, self._outcome_ends = columns[5:]
         self._flags = memoryview(self._memory)[_FLAGS_START:_TEXTS_START].cast("H")
         self._lock = threading.Lock()
         self._indexes: dict[Delivery, int] = {}
         self._free: list[int] = []
         self._batch_count = 0
+        self._outcomes = Ring(OUTCOMES_BYTES)
 
     @property
     def beat_at(self) -> float:
@@ -146,6 +157,22 @@ class Roster:
                 flags = self._write_limit(index, limit) & ~LAST_ATTEMPT | STARTED | RUNNING
                 self._flags[index] = flags | LAST_ATTEMPT if delivery.is_last_attempt else flags
 
+    def finish(self, settlement: Settlement) -> bool:
+        """Stores the outcome of a job until its lease ends. Returns whether there was room for it."""
+        delivery = settlement.delivery
+        data = b"%b %b" % (settlement.kind.encode(), settlement.item)
+        with self._lock:
+            index = self._indexes.get(delivery)
+            if index is None or (flags := self._flags[index]) & (LEASED | FINISHED) != LEASED:
+                return False
+            if (offset := self._outcomes.allocate(index, len(data))) is None:
+                return False
+            self._outcome_starts[index] = start = _OUTCOMES_START + offset
+            self._outcome_ends[index] = end = start + len(data)
+            self._memory[start:end] = data
+            self._flags[index] = flags | FINISHED
+            return True
+
     def mark_batch(self, deliveries: Iterable[Delivery], flags: int) -> None:
         with self._lock:
             self._batch_count += 1
@@ -180,6 +207,9 @@ class Roster:
                 return
             if flag == OVERDUE:
                 self._header[_OVERDUE_COUNT] -= 1
+            elif flag == LEASED:
+                self._outcomes.free(index)
+                flags &= ~FINISHED
             if flags & ~flag & _IN_USE:
                 self._flags[index] = flags & ~flag
             else:
@@ -201,7 +231,10 @@ class Roster:
         if not flags or text != self._memory[start : start + TEXT_BYTES]:
             return None
         worker, token, id, *name = text.partition(b"\0")[0].decode(errors="replace").split(" ", 3)
-        return Entry(int(worker), token, id, name[0] if name else None, flags, *times, self._batches[index])
+        span = slice(int(self._outcome_starts[index]), int(self._outcome_ends[index]))
+        outcome = self._memory[span] if flags & FINISHED else b""
+        label = name[0] if name else None
+        return Entry(int(worker), token, id, label, flags, *times, self._batches[index], outcome)
 
     def _add(self, worker: int, delivery: Delivery) -> int | None:
         if self._free:

@@ -20,6 +20,8 @@ BACKOFF_SECONDS_MAX = 30.0
 FAILED_STARTS_MAX = 8
 # The list of suspects is a command-line argument of each new child.
 SUSPECTS_MAX = 4000
+# The outcomes of a crashed process outlast an outage of this length, during which a replacement is useless.
+OUTCOMES_SECONDS_MAX = 30
 
 
 def _describe_exit(code: int) -> str:
@@ -161,10 +163,14 @@ class Supervisor:
             process.send("replaced", None)
 
     async def _close(self, process: ChildProcess) -> None:
-        """Waits for the subprocesses of an ended process, because no retry may start beside them."""
+        """Waits for the subprocesses of an ended process, because no retry may start beside them.
+
+        It then settles the jobs that the process had finished, so that they do not run again.
+        """
         self._processes.remove(process)
         await process.close()
         process.jobs.read_remains()
+        await process.jobs.settle_finished(EXIT_SECONDS if self._is_stopping else OUTCOMES_SECONDS_MAX)
 
     async def _kill(self, process: ChildProcess) -> int:
         has_timeout = self._settings.kill_after is not None or bool(process.jobs.list_hung())

@@ -72,13 +72,15 @@ class Leases:
 
     def needs_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
+        is_stale = delivery.started_at - delivery.confirmed_at > self.seconds / 2
+        if delivery.awaits_turn or delivery.is_revocable or is_stale:
+            return True
+        if delivery.counts_unreported_crash and not delivery.has_failed:
+            return False
         return (
-            delivery.awaits_turn
-            or delivery.is_revocable
-            or delivery.max_crashes is not None
+            delivery.max_crashes is not None
             or delivery.is_last_attempt
             or delivery.fields.get("deliveries", 1) - delivery.attempt >= UNEXPLAINED_MAX
-            or delivery.started_at - delivery.confirmed_at > self.seconds / 2
         )
 
     async def announce(self, deliveries: Sequence[Delivery], *, has_waited: bool) -> None:

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 BYTES_CODING = "rrmq-bytes"
 JSON_TYPE = "application/json"
+# From this `max_crashes` on, a job can afford a first crash that may not be its own.
+LENIENT_CRASHES_MIN = 3
 
 # The jobs that were running in a frozen process when the worker command killed it.
 suspect_ids: set[str] = set()
@@ -54,6 +56,8 @@ class Delivery:
     max_crashes: int | None = None
     # The topic's backoff, unless it is the default.
     topic_backoff: Json | None = None
+    # Whether the cluster counts the job's first crash even if its lease is still marked as prefetched.
+    counts_unreported_crash: bool = False
     started_at: float = 0
     # A task's own timeout in seconds, and the only exceptions for which it is retried.
     timeout: float | None = None
@@ -157,6 +161,9 @@ class Delivery:
             return True
         if self.fields.get("expiredLeases", 0) < 2:
             return False
+        if self.counts_unreported_crash:
+            # The first crash may be that of a job that was only prefetched.
+            return int(self.fields.get("crashes", 0)) >= 2
         # If every start of a job is announced and none has failed, the job was only prefetched.
         return self.has_failed or not (self.max_crashes is not None or self.dies_of_crash)
 
@@ -239,11 +246,13 @@ def parse_received(response: Response, sent_at: float) -> tuple[list[Delivery], 
     reply = parse_response(data.read(int(data.readline()) if is_binary else -1))
     deliveries: list[Delivery] = []
     now = monotonic()
+    counts_unreported = reply.get("countsUnreportedCrashes", False)
     for fields in reply["messages"]:
         keeps_result = "retains" in reply or "flow" in fields or "originalId" in fields
         max_crashes = fields.get("maxCrashes", reply.get("maxCrashes"))
         max_failures = fields.get("maxFailures", reply.get("maxFailures"))
-        shared = (keeps_result, max_failures, now, sent_at, max_crashes, reply.get("backoff"))
+        is_lenient = counts_unreported and max_crashes is not None and max_crashes >= LENIENT_CRASHES_MIN
+        shared = (keeps_result, max_failures, now, sent_at, max_crashes, reply.get("backoff"), is_lenient)
         sizes = fields.pop("bodyBytes", None)
         if isinstance(sizes, list) or "bodies" in fields:
             bodies = fields.pop("bodies") if sizes is None else map(data.read, sizes)

@@ -145,7 +145,7 @@ class BatchConsumer(Consumer):
                 super().fail_unexpectedly(each, error)
 
     def needs_announcement(self, delivery: Delivery) -> bool:
-        return any(map(self._leases.needs_announcement, delivery.jobs))
+        return any(map(self._must_report_start, delivery.jobs))
 
     async def announce(self, delivery: Delivery) -> None:
         batch = cast(Batch, delivery)

@@ -1,0 +1,109 @@
+"""What a crash repeats, although a worker does not report the first start of a task."""
+
+import os
+import random
+import signal
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+from cluster import Cluster, until
+from test_command import Command
+
+import rrmq
+from rrmq._command.ring import Ring
+from rrmq._consuming.leases import Leases
+
+
+@pytest.fixture
+def command(cluster: Cluster, client: rrmq.Client, tmp_path: Path) -> Iterator[Command]:
+    name = cluster.create_topic(maxFailures=1, maxCrashes=3, leaseMs=3_600_000)
+    command = Command(cluster, client.topic(name), tmp_path)
+    yield command
+    command.process.kill()
+    # A process that withholds its outcomes would take long to stop.
+    with suppress(ProcessLookupError):
+        os.kill(int(read(command, "processes")[-1]), signal.SIGKILL)
+    command.process.communicate()
+
+
+def enqueue(command: Command, *actions: str) -> list[str]:
+    return [
+        each.id for each in command.topic.publish_many([{"args": [each]} for each in actions], name="act")
+    ]
+
+
+def read(command: Command, name: str) -> list[str]:
+    file = command.folder / name
+    return file.read_text().split() if file.exists() else []
+
+
+def test_the_supervisor_settles_the_finished_jobs_and_releases_the_prefetched_ones(command: Command) -> None:
+    ids = enqueue(command, "return", "raise", "snooze", "follow", "stray", "large", "crash", "return")
+    returned, raised, snoozed, followed, stray, large, crashed, prefetched = ids
+    command.start("crash_app:start")
+    assert command.wait_for(prefetched, "completed")["history"] == []
+    assert command.wait_for(returned, "completed")["result"] == "return"
+    assert command.topic.wait_for(large) == "x" * 900_000
+    assert "declined" in str(command.wait_for(raised, "dead")["history"])
+    assert "were not published" in str(command.wait_for(stray, "dead")["history"])
+    for id, state in ((snoozed, "delayed"), (followed, "completed"), (crashed, "leased")):
+        command.wait_for(id, state)
+    until(lambda: command.cluster.stats(command.topic.name)["acked"] == 5)
+    assert [each for each in read(command, "runs") if each in ids] == ids
+    assert read(command, "reports") == []
+
+
+@pytest.mark.parametrize(
+    ("function", "actions"),
+    [("start", ["emit"]), ("start", ["large"] * 5), ("start_with_context", ["return"])],
+    ids=["output", "no room", "certificate"],
+)
+def test_a_start_is_reported_while_the_supervisor_could_not_send_an_outcome(
+    command: Command, function: str, actions: list[str]
+) -> None:
+    *_, last = enqueue(command, *actions, "return")
+    command.start(f"crash_app:{function}")
+    until(lambda: last in read(command, "runs"))
+    assert read(command, "reports") == [last]
+
+
+def test_a_task_crashes_three_processes_and_repeats_no_other_task(command: Command) -> None:
+    command.cluster.api("PATCH", f"topics/{command.topic.name}", leaseMs=2000)
+    ids = enqueue(command, *["return"] * 20, "poison", *["return"] * 20)
+    poison = ids.pop(20)
+    command.start("crash_app:start")
+    assert command.wait_for(poison, "dead")["crashes"] == 3
+    assert [command.wait_for(id, "completed")["history"] for id in ids] == [[]] * 40
+    assert sorted(read(command, "runs")) == sorted([*ids, poison, poison, poison])
+
+
+@pytest.mark.parametrize(("limit", "reports"), [(1, 1), (2, 1), (3, 0)])
+def test_the_first_start_is_reported_only_under_a_limit_below_three(
+    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, limit: int, reports: int
+) -> None:
+    announced: list[object] = []
+
+    async def announce(*arguments: object, **_: object) -> None:
+        announced.append(arguments)
+
+    monkeypatch.setattr(Leases, "announce", announce)
+    with topic.start(lambda _: None):
+        topic.publish_and_wait(1, max_failures=1, max_crashes=limit)
+    assert len(announced) == reports
+
+
+def test_the_values_in_a_ring_never_overlap() -> None:
+    chance, ring, spans = random.Random(1), Ring(100), dict[int, range]()
+    for key in range(5000):
+        length = chance.choice([1, 7, 30, 100, 101])
+        offset = ring.allocate(key, length)
+        assert offset is not None or spans or length > 100
+        if offset is not None:
+            spans[key] = range(offset, offset + length)
+            used = [at for span in spans.values() for at in span]
+            assert len(used) == len(set(used)) and max(used) < 100
+        if spans and chance.random() < 0.4:
+            ring.free(freed := chance.choice(list(spans)[:2]))
+            del spans[freed]
