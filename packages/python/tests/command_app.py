@@ -91,6 +91,12 @@ def start_with_hooks(urls: str, topic: str) -> rrmq.Worker:
     return rrmq.connect(urls).topic(topic).start(handle, on_completed=on_completed, on_dead=on_dead)
 
 
+def start_and_hang(urls: str, topic: str) -> None:
+    """Never returns, like a setup that waits for an unreachable cluster after it has started one worker."""
+    start(urls, topic)
+    time.sleep(600)
+
+
 def start_missing(urls: str, topic: str) -> rrmq.Worker:
     return start(urls, "missing")
 

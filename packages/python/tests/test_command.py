@@ -145,8 +145,8 @@ def ends_subprocesses(command: Command, victims: str, *flags: str) -> None:
     os.kill(detached_pid, signal.SIGKILL)
 
 
-def stops_gracefully(command: Command, number: int, code: int) -> None:
-    command.start("command_app:start", "--processes", "2")
+def stops_gracefully(command: Command, number: int, code: int, function: str = "start") -> None:
+    command.start(f"command_app:{function}", "--processes", "2")
     id = command.begin_job("gated")
     os.killpg(command.process.pid, number)
     if number != signal.SIGKILL:
@@ -192,6 +192,12 @@ SCENARIOS: dict[str, Callable[[Command], None]] = {
     "ends subprocesses after both are killed": partial(ends_subprocesses, victims="supervisor and child"),
     "finishes its jobs after SIGTERM": partial(stops_gracefully, number=signal.SIGTERM, code=0),
     "leaves no child after SIGKILL": partial(stops_gracefully, number=signal.SIGKILL, code=-signal.SIGKILL),
+    "ends an unfinished setup after SIGTERM": lambda it: stops_gracefully(
+        it, signal.SIGTERM, 0, "start_and_hang"
+    ),
+    "ends an unfinished setup after SIGKILL": lambda it: stops_gracefully(
+        it, signal.SIGKILL, -signal.SIGKILL, "start_and_hang"
+    ),
     "releases its jobs after a second signal": hurries_after_a_second_signal,
     "refuses gevent": partial(fails_to_start, target="command_app:start_patched", text="gevent has patched"),
     "reports a missing module": partial(

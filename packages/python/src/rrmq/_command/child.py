@@ -265,6 +265,9 @@ class Child(Observer):
             consumer.stop(timeout)
         if not self._consumers:
             self._exit_later(0)
+        elif self._setup_lines is not None:
+            # The setup may never return, for example during an outage.
+            submit(stop_all(self._consumers)).add_done_callback(lambda _: self._exit_later(0))
 
     def _reserve_slots(self) -> None:
         with self._sharing:
