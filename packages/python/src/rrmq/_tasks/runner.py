@@ -191,8 +191,10 @@ class Runner:
         return None
 
     def _require_task(self, job: BaseJob[Any]) -> AnyTask:
-        if job.name is not None and not self.find(job.name):
-            _check_moved(job, job.name, self._deploy_seconds)
+        if (name := job.name) is not None:
+            if task := self.find(name):
+                return task
+            _check_moved(job, name, self._deploy_seconds)
         return require_task(job, self.find, self._deploy_seconds, "a module that the worker loads")
 
     def _handle_dead(self, job: DeadJob) -> object:

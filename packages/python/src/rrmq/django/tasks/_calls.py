@@ -53,5 +53,7 @@ def parse_call(task: AnyTask, body: object, alias: str, queue: str) -> Call:
     fields = parse_body(body)
     run_after: datetime | None = parse_timestamp(fields["run_after"]) if "run_after" in fields else None
     priority = fields.get("priority", task.priority)
-    task = replace(task, backend=alias, queue_name=queue, priority=priority, run_after=run_after)
+    # Django validates each copy of a task again.
+    if (task.backend, task.queue_name, task.priority, task.run_after) != (alias, queue, priority, run_after):
+        task = replace(task, backend=alias, queue_name=queue, priority=priority, run_after=run_after)
     return Call(task, fields["args"], fields["kwargs"])

@@ -1,5 +1,6 @@
 """Describes a job as a `TaskResult`."""
 
+import pickle
 import re
 from datetime import datetime
 from typing import Any, NamedTuple, TypeAlias
@@ -65,13 +66,15 @@ def create_result(call: Call, id: str, enqueued_at: datetime | None) -> AnyResul
         started_at=None,
         last_attempted_at=None,
         finished_at=None,
-        args=call.args,
-        kwargs=call.kwargs,
+        args=[],
+        kwargs={},
         backend=call.task.backend,
         errors=[],
         worker_ids=[],
     )
-    update(result, enqueued_at=enqueued_at)
+    # The arguments are already JSON values. Django's way to copy them would take a quarter of a job's time.
+    args, kwargs = pickle.loads(pickle.dumps((call.args, call.kwargs)))
+    update(result, enqueued_at=enqueued_at, args=args, kwargs=kwargs)
     return result
 
 

@@ -129,6 +129,8 @@ def _is_final(job: Job[Any], error: BaseException) -> bool:
 
 
 def _to_return_value(value: object) -> object:
+    if value is None:
+        return None
     try:
         value = round_trip(value)
         check_depth(encode_value(value, LARGE_RESULT_BYTES_MAX), JSON_DEPTH_MAX)
