@@ -40,6 +40,17 @@ def test_enqueue_many_gives_each_call_the_options_of_its_task(jobs: rrmq.Topic) 
     assert jobs.wait_for(receipts[1].id, timeout=TIMEOUT) == "1 7"
 
 
+def test_enqueue_many_gives_each_call_the_types_of_its_own_arguments(jobs: rrmq.Topic) -> None:
+    @jobs.task(name="show")
+    def show(value: UUID | str) -> str:
+        return repr(value)
+
+    values = [ID, str(ID), ID, str(ID)]
+    receipts = show.enqueue_many(values)
+    rrmq.start_tasks()
+    assert [jobs.wait_for(each.id, timeout=TIMEOUT) for each in receipts] == list(map(repr, values))
+
+
 @pytest.mark.parametrize(
     ("columns", "text"),
     [
@@ -50,6 +61,8 @@ def test_enqueue_many_gives_each_call_the_options_of_its_task(jobs: rrmq.Topic) 
         ([count(), repeat(1)], "an iterable that ends"),
         ([], "an iterable that ends"),
         ([[1, 2], [3, object()]], "must be JSON values"),
+        ([[1, 2], [3, float("nan")]], "Cannot send the argument 'b'"),
+        ([[1, 2], [3, {4: 5}]], "would arrive as a string"),
     ],
 )
 def test_enqueue_many_publishes_nothing_if_a_call_is_invalid(

@@ -25,6 +25,7 @@ from .models import (
 
 # Types that hold data although JSON lacks them. The arrays of NumPy and pandas do too.
 _DATA_TYPES = (bytes, bytearray, memoryview, Set, Mapping, Sequence, Number, timedelta)
+_SCALARS = (str, int, float, type(None))
 
 
 class NotData(TypeError):
@@ -96,7 +97,7 @@ def check_payload(value: Any) -> None:
                 _check_complete(model)
         return
     for item in value:
-        if not isinstance(item, str | int | float | None):
+        if not isinstance(item, _SCALARS):
             check_payload(item)
 
 

@@ -146,6 +146,23 @@ CHILD_FIELDS: Fields = {
 _FIELDS: Fields = {**CHILD_FIELDS, "dedup_until": ("dedupUntil", None), "on_duplicate": ("onDuplicate", None)}
 
 
+def _to_fields(options: Mapping[str, object], known: Fields) -> Json:
+    fields = to_request(options, known)
+    if "name" in fields:
+        fields["attributes"] = {**fields.get("attributes", {}), "name": fields.pop("name")}
+    return fields
+
+
+def encode_options(options: Mapping[str, object]) -> bytes:
+    """Encodes the options that several messages share, for `with_body`."""
+    return encode_value(_to_fields(options, _FIELDS))
+
+
+def with_body(options: bytes, body: bytes) -> bytes:
+    """Joins encoded options that are not empty with an encoded body, which tracing expects to come first."""
+    return b'{"body":%b,%b' % (body, options[1:])
+
+
 def check_many(bodies: object, options: Mapping[str, object]) -> None:
     if bodies is None or isinstance(bodies, str | bytes | Mapping):
         raise TypeError(f"Expected a list of bodies, but got one {type(bodies).__name__}.")
@@ -166,9 +183,7 @@ class TopicCodec:
     def encode(self, body: object, options: Mapping[str, object], known: Fields = _FIELDS) -> bytes:
         if isinstance(body, Message):
             body, options = body.body, {**options, **body.options}
-        fields = to_request(options, known)
-        if "name" in fields:
-            fields["attributes"] = {**fields.get("attributes", {}), "name": fields.pop("name")}
+        fields = _to_fields(options, known)
         body = self.body.dump(body)
         message: Json = {"body": body}
         if isinstance(body, bytes | bytearray | memoryview):

@@ -66,7 +66,7 @@ def zip_arguments(columns: Sequence[Iterable[object]], method: str) -> Iterator[
     """Works like `zip`, but raises instead of leaving out the rest of a longer iterable."""
     finite = [at for at, each in enumerate(columns) if not isinstance(each, _ENDLESS)]
     for row in itertools.zip_longest(*columns, fillvalue=_END):
-        if not any(each is _END for each in row):
+        if id(_END) not in map(id, row):
             yield row
         elif all(row[at] is _END for at in finite):
             return

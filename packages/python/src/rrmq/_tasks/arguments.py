@@ -14,14 +14,15 @@ from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from functools import lru_cache
 from types import NoneType
 from typing import Any, NamedTuple
 from uuid import UUID
 
 from .._common.json import Json
 from .._common.models import find_change, get_fields
-from .._common.schema import ValueChanged, get_schema
-from .annotations import Classes, list_argument_classes, list_field_classes, name_argument
+from .._common.schema import ValueChanged, check_payload, get_schema, to_json
+from .annotations import CACHED_MAX, Classes, list_argument_classes, list_field_classes, name_argument
 from .calls import Declaration
 from .fields_set import apply_corrections, find_corrections, pack_corrections, unpack_corrections
 from .mismatches import ShapeMismatch, UnknownValue, construct, load_model
@@ -37,6 +38,9 @@ EXACT_SECONDS_MAX = 2**33
 _SCALARS = frozenset({str, int, float, bool, NoneType})
 _JSON_CLASSES = _SCALARS | {list, dict}
 _COLLECTIONS: dict[str, type] = {"tuple": tuple, "set": set, "frozenset": frozenset}
+
+# `json.dumps` would create an encoder for each call.
+_encode_strictly = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
 
 
 def _to_seconds(duration: timedelta) -> float:
@@ -75,7 +79,10 @@ class _MixedTypes(Exception):
 def _is_plain(value: Any) -> bool:
     kind = type(value)
     if kind is dict:
-        return all(type(key) is str for key in value) and all(map(_is_plain, value.values()))
+        for key, each in value.items():
+            if type(key) is not str or not (type(each) in _SCALARS or _is_plain(each)):
+                return False
+        return True
     return all(map(_is_plain, value)) if kind is list else kind in _SCALARS
 
 
@@ -87,6 +94,7 @@ def _is_named_tuple(kind: type) -> bool:
     return issubclass(kind, tuple) and hasattr(kind, "_fields")
 
 
+@lru_cache(maxsize=CACHED_MAX)
 def _is_custom(kind: type) -> bool:
     return (
         issubclass(kind, Enum) or _is_model(kind) or dataclasses.is_dataclass(kind) or _is_named_tuple(kind)
@@ -109,7 +117,7 @@ def _to_object(children: Mapping[str, _Node], name: str = "", keys: str = "") ->
 
 
 def _convert(value: Any, classes: Classes) -> _Node:
-    kind = type(value)
+    kind: Any = type(value)
     if kind in _SCALARS:
         return _Node(value)
     if _is_custom(kind) and (declared := _find_declared(kind, classes)):
@@ -196,6 +204,8 @@ def _convert_dict(value: dict[Any, Any], classes: Classes) -> _Node:
 
 def _describe(nodes: list[_Node]) -> Json:
     """Returns the shape that all the nodes have. It is empty if nothing in them was converted."""
+    if len(nodes) == 1 and len(nodes[0].children) <= LISTED_ITEMS_MAX:
+        return _describe_small(nodes[0])
     names = {(each.type, each.keys, each.zone) for each in nodes if each.form is not None}
     if len(names) > 1:
         raise _MixedTypes
@@ -210,6 +220,20 @@ def _describe(nodes: list[_Node]) -> Json:
     if "each" not in shape:
         shape["at"] = {key: found for key, column in columns.items() if (found := _describe(column))}
     return {key: each for key, each in shape.items() if each}
+
+
+def _describe_small(node: _Node) -> Json:
+    """Works like `_describe` for one node whose children are listed, in a fraction of the time."""
+    shape: Json = {"type": node.type} if node.type else {}
+    if node.keys:
+        shape["keys"] = node.keys
+    if node.zone:
+        shape["zone"] = node.zone
+    if node.children and (
+        at := {key: found for key, each in node.children.items() if (found := _describe([each]))}
+    ):
+        shape["at"] = at
+    return shape
 
 
 def _select(shape: Json, key: int | str) -> Json:
@@ -293,12 +317,17 @@ def _restore_instance(kind: Any, form: Any, shape: Json, classes: Classes) -> ob
     return value
 
 
+@lru_cache(maxsize=CACHED_MAX)
+def _has_constructors(classes: Classes) -> bool:
+    return any(_is_custom(each) and not issubclass(each, Enum) for each in classes)
+
+
 def _convert_argument(task: Declaration, key: int | str, value: object, corrections: Json) -> _Node:
     """Converts one argument, and adds what its models need to `corrections`."""
     classes = list_argument_classes(task.target, key)
     node = _convert(value, classes)
-    json.dumps(node.form, allow_nan=False)
-    if any(_is_custom(each) and not issubclass(each, Enum) for each in classes):
+    _encode_strictly(node.form)
+    if _has_constructors(classes):
         restored = _restore(node.form, _describe([node]), classes)
         # A constructor can change its input, as a `__post_init__` that converts a unit does.
         path = find_change(value, restored) if any(map(dataclasses.is_dataclass, classes)) else None
@@ -321,10 +350,26 @@ def _explain_refusal(task: Declaration, key: int | str, error: Exception) -> Exc
 def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Json, str]:
     """Returns the body of a call and the value of its attribute, which is empty if nothing was converted."""
     body: Json = {"args": list(args), "kwargs": dict(kwargs)}
-    with suppress(ValueError, RecursionError):  # The conversion below names the invalid argument.
+    with suppress(ValueError, RecursionError):  # The conversion names the invalid argument.
         if _is_plain(body):
-            json.dumps(body, allow_nan=False)
+            _encode_strictly(body)
             return body, ""
+    return _convert_arguments(task, args, kwargs)
+
+
+def encode_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[bytes, str]:
+    """Works like `dump_arguments`, but returns the encoded body."""
+    body: Json = {"args": list(args), "kwargs": dict(kwargs)}
+    with suppress(ValueError, RecursionError):  # The conversion names the invalid argument.
+        if _is_plain(body):
+            return to_json(body), ""
+    body, types = _convert_arguments(task, args, kwargs)
+    encoded = to_json(body)
+    check_payload(body)
+    return encoded, types
+
+
+def _convert_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Json, str]:
     corrections: Json = {}
 
     def convert(key: int | str, value: object) -> _Node:
@@ -339,10 +384,11 @@ def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
     positional = _to_array(convert(at, each) for at, each in enumerate(args))
     named = _to_object({key: convert(key, each) for key, each in kwargs.items()})
     root = _to_object({"args": positional, "kwargs": named})
-    body, shape = root.form, _describe([root])
+    body: Json = root.form
+    shape = _describe([root])
     if corrections:
         shape["fieldsSet"] = pack_corrections(corrections)
-    attribute = json.dumps(shape, separators=(",", ":")) if shape else ""
+    attribute = _encode_strictly(shape) if shape else ""
     if len(attribute) <= SHAPE_BYTES_MAX:
         return body, attribute
     with suppress(TypeError):

@@ -34,8 +34,10 @@ def _list_changes(sent: Any, restored: Any) -> set[str]:
 def find_corrections(argument: int | str, sent: object, restored: object) -> Json:
     """Compares an argument with its restored copy."""
     corrections: Json = {}
+    if not (originals := _group_models(argument, sent)):
+        return corrections
     copies = _group_models(argument, restored)
-    for path, models in _group_models(argument, sent).items():
+    for path, models in originals.items():
         if len(models) != len(copies[path]):
             continue  # The type arguments of a generic model have turned dictionaries into models.
         by_model = list(map(_list_changes, models, copies[path]))

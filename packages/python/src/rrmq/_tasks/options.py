@@ -3,6 +3,7 @@
 import hashlib
 import re
 from collections.abc import Callable, Mapping
+from inspect import BoundArguments
 from string import Formatter
 from typing import Any, Literal, TypedDict
 
@@ -74,12 +75,19 @@ def _check_identifier(name: str, value: object, function: Callable[..., Any]) ->
             )
 
 
+def has_identifiers(task: Declaration) -> bool:
+    """Returns whether the options of a call can depend on its arguments."""
+    return any(task.options.get(name) is not None for name in _IDENTIFIERS)
+
+
 def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
     """Returns the message options for one call of a task."""
     resolved: Json = dict(task.options)
+    bound = None
     for name in _IDENTIFIERS:
         if resolved.get(name) is not None:
-            value = _evaluate(resolved[name], task, args, kwargs)
+            bound = bound or _bind(task, args, kwargs)
+            value = _evaluate(resolved[name], task, bound)
             # Tasks may share a key, but one task must never be dropped as the duplicate of another.
             prefix = f"{task.name}:" if name == "dedup_id" else ""
             resolved[name] = None if value is None else shorten_id(f"{prefix}{value}")
@@ -88,14 +96,18 @@ def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
     return resolved
 
 
-def _evaluate(identifier: Identifier, task: Declaration, args: list[Any], kwargs: Json) -> object:
+def _bind(task: Declaration, args: list[Any], kwargs: Json) -> BoundArguments:
     # Binding gives the same value whether an argument is positional, named or left to its default.
     context = [None] if task.takes_context else []
     bound = recall_signature(task.target).bind(*context, *args, **kwargs)
     bound.apply_defaults()
+    return bound
+
+
+def _evaluate(identifier: Identifier, task: Declaration, bound: BoundArguments) -> object:
     if isinstance(identifier, str):
         return identifier.format_map(bound.arguments)
-    return identifier(*bound.args[len(context) :], **bound.kwargs)
+    return identifier(*bound.args[1 if task.takes_context else 0 :], **bound.kwargs)
 
 
 def shorten_id(text: str, bytes_max: int = KEY_BYTES_MAX) -> str:

@@ -19,7 +19,7 @@ from .._consuming.batches.limits import parse_limits
 from .._consuming.options import BatchShape, WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
-from .._messages.codec import ChildOptions, Message, TopicCodec
+from .._messages.codec import ChildOptions, Message, encode_options, with_body
 from .._messages.delivery import find_predecessor
 from .._platform.loop import await_on
 from .._platform.network import run_blocking
@@ -27,13 +27,13 @@ from .._platform.process import can_start_loop, has_green_sockets
 from .._publishing.producer import BaseTopic
 from .._publishing.task_ref import TaskRef, is_endless, merge_overrides, zip_arguments
 from .._transport.transport import Transport
-from .arguments import TYPES_ATTRIBUTE, dump_arguments
+from .arguments import TYPES_ATTRIBUTE, dump_arguments, encode_arguments
 from .async_marks import async_method, mark_async
 from .batches import BATCH_FAILURES_DEFAULT, Batching, Call
 from .calls import TOPIC_DEFAULTS, Declaration, check_arguments
 from .loops import find_running_loop
 from .names import Definition, to_default_name
-from .options import TaskOptions, check_identifiers, parse_options, resolve_options
+from .options import TaskOptions, check_identifiers, has_identifiers, parse_options, resolve_options
 from .rules import DeadCall, split_options
 
 P = ParamSpec("P")
@@ -220,6 +220,9 @@ class BaseTask(TaskRef[P], Generic[P, R]):
 
     def _to_message(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Json]:
         body, types = dump_arguments(self._declaration, args, kwargs)
+        return Message(body, **self._to_options(args, kwargs, types))
+
+    def _to_options(self, args: Sequence[Any], kwargs: Mapping[str, Any], types: str) -> Json:
         options = resolve_options(self._declaration, list(args), dict(kwargs)) | self._overrides
         # A task may pass on the attributes of its own job, which describe another call.
         attributes = options["attributes"] = dict(options.get("attributes") or {})
@@ -230,11 +233,13 @@ class BaseTask(TaskRef[P], Generic[P, R]):
             options |= {"dedup_until": None, "on_duplicate": None}
         elif options.get("dedup_until") is None:
             options["dedup_until"] = "finished"
-        return Message(body, name=self.name, **options)
+        options["name"] = self.name
+        return options
 
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> bytes:
         check_arguments(self._declaration, args, kwargs)
-        return TopicCodec(self._topic.name).encode(self._to_message(args, kwargs), {})
+        body, types = encode_arguments(self._declaration, args, kwargs)
+        return with_body(encode_options(self._to_options(args, kwargs, types)), body)
 
     def _encode_many(self, args: Sequence[Iterable[Any]], kwargs: Mapping[str, Iterable[Any]]) -> list[bytes]:
         columns = [*args, *kwargs.values()]
@@ -250,12 +255,19 @@ class BaseTask(TaskRef[P], Generic[P, R]):
             raise TypeError('Calls cannot share a dedup_id. Declare one in the task, as in dedup_id="{id}".')
         # All calls have the same parameters.
         check_arguments(self._declaration, args, kwargs)
-        codec = TopicCodec(self._topic.name)
         count = len(args)
-        return [
-            codec.encode(self._to_message(row[:count], dict(zip(kwargs, row[count:], strict=True))), {})
-            for row in zip_arguments(columns, "enqueue_many()")
-        ]
+        has_own_options = has_identifiers(self._declaration)
+        messages = []
+        # Without a key or an ID that depends on the arguments, the calls with the same types share options.
+        options: dict[str, bytes] = {}
+        for row in zip_arguments(columns, "enqueue_many()"):
+            positional = row[:count]
+            named = dict(zip(kwargs, row[count:], strict=True)) if kwargs else {}
+            body, types = encode_arguments(self._declaration, positional, named)
+            if has_own_options or types not in options:
+                options[types] = encode_options(self._to_options(positional, named, types))
+            messages.append(with_body(options[types], body))
+        return messages
 
     def _has_parameter(self, name: str) -> bool:
         return name in read_signature(self._declaration.target).parameters
