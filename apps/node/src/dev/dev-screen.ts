@@ -56,7 +56,8 @@ export function exampleLines(
   topics: readonly string[],
   { variables }: DevPlan,
 ): string[] {
-  const topic = unusedName('orders', topics);
+  // The examples acknowledge a job, so an application must be unlikely to create this topic later.
+  const topic = unusedName('demo', topics);
   return (IS_WINDOWS ? windowsLines : posixLines)(url, topic, variables.ofClients);
 }
 
@@ -100,7 +101,7 @@ function posixLines(url: string, topic: string, unwanted: readonly string[]): st
     ...(unwanted.length === 0 ? [] : [`  unset ${unwanted.join(' ')}`]),
     ...(url === DEFAULT_URL ? [] : [`  export RRMQ_URL=${url}`]),
     `  rrmq publish ${topic} 'hello again'`,
-    `  rrmq work ${topic} --until-empty -- cat`,
+    `  rrmq peek ${topic}`,
   ];
 }
 

@@ -17,7 +17,7 @@ describe('rrmq-node dev', () => {
   it('prints example commands that work, including after a restart', async () => {
     using folder = new TempFolder();
     const basePort = await freePortRow(3, 100);
-    for (const expected of ['orders', 'orders-2']) {
+    for (const expected of ['demo', 'demo-2']) {
       await using dev = await startDev(folder, basePort);
       expect(dev.stdout).toMatch(/node +url +role +term +pid/);
       const lines = await runLines(dev);
@@ -27,7 +27,8 @@ describe('rrmq-node dev', () => {
       expect(JSON.parse(received)).toMatchObject({ messages: [{ body: 'hello' }] });
       expect(JSON.parse(acked)).toMatchObject({ settled: [{ ok: true }] });
       expect(rest.join('\n')).toContain('hello again');
-      expect(dev.stdout.includes('data from a previous run')).toBe(expected !== 'orders');
+      expect(dev.stdout).not.toMatch(/rrmq (work|consume|pop)/);
+      expect(dev.stdout.includes('data from a previous run')).toBe(expected !== 'demo');
       const sqs = await fetch(
         `http://127.0.0.1:${basePort}/?Action=GetQueueUrl&QueueName=${expected}`,
       );
