@@ -1,10 +1,21 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
+import { quoteEventValues } from '../src/transport/raw-json.ts';
 import { V1Node } from './support/v1-node.ts';
 
 const BODY = '{"2": 1.0, "body": 9007199254740993}\n';
 
 describe('The rawJson option', () => {
+  it.each([0, 2])('finds the bodies in a response with an indentation of %i', (indent) => {
+    const bodies = [null, -1.5, '', '\\', '"],}', [], {}, [[], {}], { body: { body: ['\\"{'] } }];
+    const messages = [...bodies.map((body) => ({ a: { body }, body, 'b":': [body] })), { body: 1 }];
+    const response = { before: [], messages: [...messages, {}, [], null], after: messages };
+    const quoted = quoteEventValues('receive', JSON.stringify(response, undefined, indent));
+    const parsed = JSON.parse(quoted) as { messages: { body: unknown }[] };
+    for (const each of parsed.messages.slice(0, -3)) each.body = JSON.parse(each.body as string);
+    expect(parsed).toEqual(response);
+  });
+
   it('returns JSON bodies as source text and binary bodies as bytes', async () => {
     const token = 'A'.repeat(38);
     const messages = [

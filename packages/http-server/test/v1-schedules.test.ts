@@ -165,6 +165,44 @@ describe('schedules', () => {
     expect(json(text)['schedules']).toEqual([]);
   });
 
+  it('are listed with their messages only for a token that may get them', async () => {
+    await using t = await TopicCalls.start();
+    await t.node.call('PUT', PATH, hourly);
+    for (const scopes of [
+      ['manage'],
+      ['read'],
+      ['publish'],
+      ['manage', 'read'],
+      ['manage', 'publish'],
+    ]) {
+      const bearer = await bearerOf(t.node, ...scopes.map((each) => `${each}:orders`));
+      const own = await t.node.call('GET', PATH, undefined, bearer);
+      const { text } = await t.node.call('GET', '/v1/schedules?messages=true', undefined, bearer);
+      const [listed] = schedulePageSchema.parse(json(text)).schedules;
+      expect(listed?.name).toBe('s');
+      expect(listed?.message).toEqual(json(own.text)['message']);
+      expect(listed?.message !== undefined).toBe(scopes.length === 2);
+    }
+    expect((await t.node.call('GET', '/v1/schedules')).text).not.toContain('"message"');
+  });
+
+  it('are listed in shorter pages if their messages are large', async () => {
+    await using t = await TopicCalls.start();
+    const message = { body: 'x'.repeat(60_000) };
+    for (let n = 10; n < 30; n++) await t.node.call('PUT', PATH + n, { ...hourly, message });
+    const read = async (query: string) =>
+      schedulePageSchema.parse(
+        json((await t.node.call('GET', `/v1/schedules?messages=true${query}`)).text),
+      );
+    const first = await read('');
+    const second = await read(`&cursor=${first.nextCursor}`);
+    expect([first.schedules.length, second.schedules.length, second.nextCursor]).toEqual([
+      18,
+      2,
+      null,
+    ]);
+  });
+
   it('have names of 256 bytes at most', async () => {
     await using t = await TopicCalls.start();
     const answer = t.node.call('PUT', PATH + 's'.repeat(256), hourly);

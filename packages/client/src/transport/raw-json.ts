@@ -1,5 +1,5 @@
 import { headers } from '@rrmq/contract';
-import { jsonMembers } from '@rrmq/contract/internal';
+import { closingQuote } from '@rrmq/contract/internal';
 import { RrmqError } from '../common/error.ts';
 import { type RawReply, parseJson } from './reply.ts';
 import type { RawRequest } from './transport.ts';
@@ -30,6 +30,7 @@ const BODY_PATHS: Partial<Record<RawRequest['name'], readonly Path[]>> = {
     ['messages', '*', 'bodies', '*'],
   ],
   getSchedule: SCHEDULE,
+  listSchedules: [['schedules', '*', 'message', 'body']],
   putSchedule: SCHEDULE,
   pauseSchedule: SCHEDULE,
   resumeSchedule: SCHEDULE,
@@ -57,15 +58,70 @@ export async function exchangeRawJson(
 export const quoteEventValues = (name: RawRequest['name'], json: string): string =>
   quoteValues(json, BODY_PATHS[name] ?? []);
 
-/** Replaces the values at `paths` with their quoted source text. */
-function quoteValues(json: string, paths: readonly Path[]): string {
-  if (paths.some((path) => path.length === 0)) return JSON.stringify(json);
-  let [result, copied] = ['', 0];
-  for (const { name, source, start } of jsonMembers(json)) {
-    const inner = paths.flatMap(([step, ...rest]) => (step === name || step === '*' ? [rest] : []));
-    if (inner.length === 0) continue;
-    result += json.slice(copied, start) + quoteValues(source, inner);
-    copied = start + source.length;
+/** The paths as a tree. A node without children stands for a value to quote. */
+type Tree = Map<string, Tree>;
+
+function treeOf(paths: readonly Path[]): Tree {
+  const root: Tree = new Map();
+  for (const path of paths) {
+    let node = root;
+    for (const name of path) {
+      const child: Tree = node.get(name) ?? new Map();
+      node.set(name, child);
+      node = child;
+    }
   }
+  return root;
+}
+
+/** Replaces the values at `paths` with their quoted source text. `json` must be valid, and is read only once. */
+function quoteValues(json: string, paths: readonly Path[]): string {
+  let result = '';
+  let copied = 0;
+  // Returns the offset of the comma or bracket that follows the value.
+  const visit = (start: number, tree: Tree | undefined): number => {
+    if (tree === undefined) return valueEnd(json, start);
+    if (tree.size === 0) {
+      const end = valueEnd(json, start);
+      result += json.slice(copied, start) + JSON.stringify(json.slice(start, end));
+      copied = end;
+      return end;
+    }
+    let at = skipSpace(json, start);
+    const open = json[at];
+    const isEmpty = json[skipSpace(json, at + 1)] === (open === '[' ? ']' : '}');
+    if ((open !== '[' && open !== '{') || isEmpty) return valueEnd(json, start);
+    do {
+      if (open === '[') at = visit(at + 1, tree.get('*'));
+      else {
+        const nameStart = json.indexOf('"', at);
+        const nameEnd = closingQuote(json, nameStart);
+        const name = json.slice(nameStart + 1, nameEnd);
+        const child = tree.get(name.includes('\\') ? (JSON.parse(`"${name}"`) as string) : name);
+        at = visit(json.indexOf(':', nameEnd) + 1, child ?? tree.get('*'));
+      }
+    } while (json[at] === ',');
+    return skipSpace(json, at + 1);
+  };
+  if (paths.length > 0) visit(0, treeOf(paths));
   return result + json.slice(copied);
+}
+
+function skipSpace(json: string, start: number): number {
+  let at = start;
+  while (json.charCodeAt(at) <= 32) at++;
+  return at;
+}
+
+/** Returns the offset of the comma or bracket that follows the value at `start`, or the end of the text. */
+function valueEnd(json: string, start: number): number {
+  let depth = 0;
+  for (let at = start; at < json.length; at++) {
+    const char = json[at];
+    if (char === '"') at = closingQuote(json, at);
+    else if (char === '{' || char === '[') depth++;
+    else if (char === ',' ? depth === 0 : (char === '}' || char === ']') && depth-- === 0)
+      return at;
+  }
+  return json.length;
 }

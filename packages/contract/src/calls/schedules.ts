@@ -168,31 +168,41 @@ const summaryFields = {
   ],
 } as const;
 
+const messageSchema = object({
+  hidden: [
+    anyBoolean.exactOptional(),
+    'Present and `true` if your token may not read the message. The other fields are then placeholders.',
+  ],
+  contentType: anyString,
+  key: anyString.exactOptional(),
+  priority: integer,
+  delayMs: integer.exactOptional(),
+  ttlMs: integer.exactOptional(),
+  ...responseRetryFields,
+  attributes: attributesSchema,
+  typedAttributes: typedAttributesField,
+  body: z.unknown().exactOptional(),
+  bodyBase64: anyString.exactOptional(),
+});
+
 export const scheduleSchema = object({
   ...summaryFields,
   next: [z.array(timeSchema), 'The next ten run times.'],
-  message: object({
-    hidden: [
-      anyBoolean.exactOptional(),
-      'Present and `true` if your token may not read the message. The other fields are then placeholders.',
-    ],
-    contentType: anyString,
-    key: anyString.exactOptional(),
-    priority: integer,
-    delayMs: integer.exactOptional(),
-    ttlMs: integer.exactOptional(),
-    ...responseRetryFields,
-    attributes: attributesSchema,
-    typedAttributes: typedAttributesField,
-    body: z.unknown().exactOptional(),
-    bodyBase64: anyString.exactOptional(),
-  }),
+  message: messageSchema,
 });
 
 export type ScheduleBody = z.infer<typeof scheduleSchema>;
 
 export const schedulePageSchema = object({
-  schedules: [z.array(object(summaryFields)), 'Schedules sorted by name.'],
+  schedules: [
+    z.array(
+      object({
+        ...summaryFields,
+        message: [messageSchema.exactOptional(), 'Present only with `messages=true`.'],
+      }),
+    ),
+    'Schedules sorted by name.',
+  ],
   nextCursor,
 });
 
@@ -292,6 +302,7 @@ export const scheduleEndpoints = {
       'nameCursor',
       'ofTopic',
       'scheduleFilter',
+      'withMessages',
       'consistency',
       'minIndex',
       'timeoutMs',

@@ -145,6 +145,13 @@ export const v1Parameters = {
     summary:
       '`dead` returns only topics with dead letters. `unconsumed` returns only topics that have messages available, but no leases and no deliveries in the last minute.',
   },
+  withMessages: {
+    in: 'query',
+    name: 'messages',
+    schema: trueOrFalse,
+    summary:
+      'With `true`, each schedule includes its `message` if you may get that schedule. A page can then be shorter than `limit`.',
+  },
   scheduleFilter: {
     in: 'query',
     name: 'filter',

@@ -5,7 +5,7 @@ import type { ScheduleInfo } from '@rrmq/client';
 const TOPIC_BYTES_MAX = 125;
 
 /** Returns whether a worker stores this schedule for a periodic task. */
-export function isPeriodic({ name, topic, message }: ScheduleInfo): boolean {
+export function isPeriodic({ name, topic, message }: Omit<ScheduleInfo, 'next'>): boolean {
   if (message.attributes?.['rrmq-periodic'] === 'true') return true;
   // A token may not see the attributes, and stored schedules can lack the mark. The SDK derives the name.
   const isLong = Buffer.byteLength(topic) > TOPIC_BYTES_MAX;
