@@ -12,10 +12,22 @@ export class JsonSource {
     this.text = text;
     this.line = singleLineJson(text);
   }
+
+  toJSON(): string {
+    return embed(this.line);
+  }
 }
 
 /** Stands in for a `JsonSource` during serialization. The placeholder is random, so no message can contain it. */
 const PLACEHOLDER = randomUUID();
+
+/** The texts that the placeholders of the current serialization stand for, in order. */
+let embedded: string[] = [];
+
+function embed(source: string): string {
+  embedded.push(source);
+  return PLACEHOLDER;
+}
 
 /**
  * Serializes `value` as JSON. Control characters are escaped, which does not change the parsed value. Embedded source
@@ -28,14 +40,22 @@ export function serializeJson(
     isTerminal = false,
   }: { readonly indent?: number; readonly isTerminal?: boolean } = {},
 ): string {
-  const sources: string[] = [];
-  const replace = (_name: string, each: unknown): unknown => {
-    if (typeof each === 'bigint') sources.push(String(each));
-    else if (each instanceof JsonSource)
-      sources.push(isTerminal ? printable(each.line) : each.line);
-    else return each;
-    return PLACEHOLDER;
-  };
-  const parts = printable(JSON.stringify(value, replace, indent)).split(`"${PLACEHOLDER}"`);
-  return parts.map((part, index) => part + (sources[index] ?? '')).join('');
+  const parts = printable(stringify(value, indent)).split(`"${PLACEHOLDER}"`);
+  let text = parts[0] ?? '';
+  for (const [index, source] of embedded.entries())
+    text += (isTerminal ? printable(source) : source) + (parts[index + 1] ?? '');
+  return text;
+}
+
+function stringify(value: unknown, indent: number): string {
+  embedded = [];
+  try {
+    return JSON.stringify(value, undefined, indent);
+  } catch {
+    // The value has a `bigint`. A replacer is several times slower, so only such a value gets one.
+    embedded = [];
+    const replace = (_name: string, each: unknown): unknown =>
+      typeof each === 'bigint' ? embed(String(each)) : each;
+    return JSON.stringify(value, replace, indent);
+  }
 }

@@ -59,6 +59,7 @@ export type MessageRecord<Message> = Omit<Message, 'body'> & {
 
 /** Marks the `result` and `progress` of a record as source text, so that JSON output embeds them unchanged. */
 export function withExactValues<Row extends object>(row: Row): Row {
+  if (!('result' in row || 'progress' in row)) return row;
   const exact = Object.entries(row)
     .filter(([name, value]) => (name === 'result' || name === 'progress') && value !== undefined)
     .map(([name, value]) => [name, new JsonSource(String(value))] as const);
@@ -68,12 +69,15 @@ export function withExactValues<Row extends object>(row: Row): Row {
 export function recordOf<Message extends { readonly body: unknown }>(
   message: Message,
 ): MessageRecord<Message> {
-  const { body, ...rest } = withExactValues(message);
+  const { body, ...fields } = withExactValues(message);
   // The name is also an attribute, and an import would take a second copy for an option.
-  const fields = { ...rest, name: undefined };
-  if (Buffer.isBuffer(body)) return { ...fields, bodyBase64: body.toString('base64') };
+  return Object.assign(fields, { name: undefined }, bodyFieldsOf(body));
+}
+
+function bodyFieldsOf(body: unknown): MessageRecord<unknown> {
+  if (Buffer.isBuffer(body)) return { bodyBase64: body.toString('base64') };
   const source = new JsonSource(String(body));
-  return { ...fields, body: source, ...(source.line !== source.text && { bodyText: source.text }) };
+  return source.line === source.text ? { body: source } : { body: source, bodyText: source.text };
 }
 
 /** Converts a job of `topic` to a line of an export. A job that a search has found names its own topic. */
@@ -84,19 +88,32 @@ export const exportRecordOf = (
 
 /** Converts a delivery to a record for JSON output, omitting its lease. */
 export function deliveryRecord(delivery: Delivery): MessageRecord<unknown> {
-  const { id, sequence, body, contentType, key, priority, attributes } = delivery;
-  const { publishedAt, expiresAt, dedupId, deliveries, failures } = delivery;
-  const head = { id, sequence, body, contentType, key, priority, attributes };
-  const job = { maxFailures: delivery.maxFailures, backoff: delivery.backoff, flow: delivery.flow };
-  const { typedAttributes, origin, dedupUntil } = delivery;
+  const { origin } = delivery;
   const hasMoved = delivery.redrives > 0 || (origin !== undefined && origin.copy === undefined);
-  const moves = hasMoved && {
-    originalId: delivery.originalId,
+  const fields = {
+    id: delivery.id,
+    sequence: delivery.sequence,
+    contentType: delivery.contentType,
+    key: delivery.key,
+    priority: delivery.priority,
+    attributes: delivery.attributes,
+    publishedAt: delivery.publishedAt,
+    expiresAt: delivery.expiresAt,
+    dedupId: delivery.dedupId,
+    deliveries: delivery.deliveries,
+    failures: delivery.failures,
+    maxFailures: delivery.maxFailures,
+    backoff: delivery.backoff,
+    flow: delivery.flow,
+    typedAttributes: delivery.typedAttributes,
+    origin,
+    originalId: hasMoved ? delivery.originalId : undefined,
     redrives: delivery.redrives || undefined,
+    dedupUntil: delivery.dedupUntil,
+    maxCrashes: delivery.maxCrashes,
+    crashes: delivery.crashes || undefined,
   };
-  const crashFields = { maxCrashes: delivery.maxCrashes, crashes: delivery.crashes || undefined };
-  const tail = { ...job, typedAttributes, origin, ...moves, dedupUntil, ...crashFields };
-  return recordOf({ ...head, publishedAt, expiresAt, dedupId, deliveries, failures, ...tail });
+  return Object.assign(fields, bodyFieldsOf(delivery.body));
 }
 
 /** Returns the body of a record as text. */

@@ -1,5 +1,6 @@
 import { type Io, write } from './io.ts';
 import { serializeJson } from './json-output.ts';
+import { textOf } from './message-content.ts';
 import { type Column, gridLines } from './terminal/drawing.ts';
 import { type Colors, colorsOf, onOneLine, printable, widthOf } from './terminal/text.ts';
 
@@ -120,16 +121,35 @@ export class Output {
     return this.#list((row) => headOf(row) + printable(text(row)));
   }
 
-  #list<Row>(text: (row: Row) => string): RecordList<Row> {
+  /** Works like `messages` for jobs, and builds their records only if the output is JSON. */
+  jobs<Job extends { readonly body: unknown }>(toRecord: (job: Job) => object): RecordList<Job> {
+    const isEscaped = this.#io.isTerminal.stdout || this.isTable;
+    return this.#list(({ body }) => (isEscaped ? printable(textOf(body)) : textOf(body)), toRecord);
+  }
+
+  #list<Row>(
+    text: (row: Row) => string,
+    toRecord: (row: Row) => unknown = (row) => row,
+  ): RecordList<Row> {
     let isEmpty = true;
-    const encode = (row: Row): string => {
-      if (this.#format === 'json') return `${isEmpty ? '[\n' : ',\n'}  ${this.#json(row)}`;
-      return `${this.#format === 'jsonl' ? this.#json(row) : text(row)}\n`;
+    const encode = (row: Row, isFirst: boolean): string => {
+      if (this.#format === 'json')
+        return `${isFirst ? '[\n' : ',\n'}  ${this.#json(toRecord(row))}`;
+      return `${this.#format === 'jsonl' ? this.#json(toRecord(row)) : text(row)}\n`;
     };
     return {
       add: async (row) => {
-        await this.text(encode(row));
+        await this.text(encode(row, isEmpty));
         isEmpty = false;
+      },
+      addAll: async (rows, onWritten) => {
+        const wasEmpty = isEmpty;
+        const texts = rows.map((row, index) => encode(row, wasEmpty && index === 0));
+        for (const group of groupWrites(texts)) {
+          await this.text(group.join(''));
+          isEmpty = false;
+          if (onWritten?.(group.length) === 'stop') return;
+        }
       },
       end: async () => {
         if (this.#format === 'json') await this.#line(isEmpty ? '[]' : '\n]');
@@ -172,10 +192,35 @@ export class Output {
 const formatPlainLine = <Row>(row: Row, columns: readonly Column<Row>[]): string =>
   columns.map((column) => onOneLine(column.text(row))).join('\t');
 
+/**
+ * A pipe accepts this many bytes (`PIPE_BUF`) completely or not at all. A failed write has therefore printed none of its
+ * records, and the lines of commands that share a pipe do not mix.
+ */
+const ATOMIC_WRITE_BYTES = process.platform === 'linux' ? 4096 : 512;
+
+/** Groups texts into atomic writes. A text that is too long for one has its own group. */
+function* groupWrites(texts: readonly string[]): Generator<string[]> {
+  let group: string[] = [];
+  let groupBytes = 0;
+  for (const text of texts) {
+    const bytes = Buffer.byteLength(text);
+    if (group.length > 0 && groupBytes + bytes > ATOMIC_WRITE_BYTES) {
+      yield group;
+      group = [];
+      groupBytes = 0;
+    }
+    group.push(text);
+    groupBytes += bytes;
+  }
+  if (group.length > 0) yield group;
+}
+
 /** A list that is being streamed. See `Output.list`. */
 export interface RecordList<Row> {
   /** Writes a record and resolves once the output stream has accepted it. */
   add(row: Row): Promise<void>;
+  /** Writes several records per write. `onWritten` gets the number of records in each write that has succeeded. */
+  addAll(rows: readonly Row[], onWritten?: (count: number) => 'stop' | undefined): Promise<void>;
   /** Finishes the list. Call this after a failure too, so that partial JSON output is still valid. */
   end(): Promise<void>;
 }

@@ -7,8 +7,11 @@ import { onOneLine } from './terminal/text.ts';
 /** Long-poll timeout of each receive request. */
 const WAIT_MS = 20_000;
 
-/** Shorter long-poll timeout for `--until-empty`, so that the command notices an empty topic quickly. */
-const POLL_MS = 500;
+/**
+ * With `--until-empty`, the loop waits only while the topic has jobs that it cannot receive. Each wait is twice as long
+ * as the previous one, within these limits.
+ */
+const POLL_MS = { min: 10, max: 500 };
 
 /** Delay before retrying after a transient error. */
 const RETRY_MS = 1000;
@@ -42,16 +45,19 @@ export async function* receiveBatches(
 ): AsyncGenerator<Delivery[]> {
   const { io, client } = session;
   const topic = client.topic(name);
-  const waitMs = untilEmpty ? POLL_MS : WAIT_MS;
+  const waitMsMax = untilEmpty ? POLL_MS.max : WAIT_MS;
+  let waitMs = untilEmpty ? 0 : WAIT_MS;
   while (!signal.aborted) {
     try {
       const leftMs = pausedMs();
       if (leftMs > 0) {
-        await pause(Math.min(leftMs, waitMs), signal);
         if (untilEmpty && (await isEmpty(session, name))) return;
+        await pause(Math.min(leftMs, waitMsMax), signal);
         continue;
       }
       const deliveries = await topic.receive({ max: capacity(), waitMs, ahead, leaseMs, signal });
+      if (untilEmpty)
+        waitMs = deliveries.length > 0 ? 0 : Math.min(Math.max(2 * waitMs, POLL_MS.min), waitMsMax);
       // A pause does not abort a pending request, because messages in a lost response would stay leased.
       if (pausedMs() > 0) await Promise.allSettled(deliveries.map((each) => each.release()));
       else if (deliveries.length > 0) yield deliveries;

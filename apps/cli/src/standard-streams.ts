@@ -1,4 +1,4 @@
-import { writeSync } from 'node:fs';
+import { fstatSync, writeSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { type WriteStream, isatty } from 'node:tty';
 import { hasLostTerminal, reopenNonBlocking } from '@rrmq/contract/system';
@@ -20,7 +20,7 @@ export function openOutput(
   standard: WriteStream & { readonly fd: number },
   stop: AbortSignal,
 ): Writable {
-  const terminal = isatty(standard.fd) ? reopenNonBlocking(standard.fd) : undefined;
+  const fd = findDirectDescriptor(standard.fd);
   let pending: PendingWrite | undefined;
   const settle = (write: PendingWrite | undefined, error?: Error | null): void => {
     if (write === undefined || write !== pending) return;
@@ -37,13 +37,20 @@ export function openOutput(
       const write: PendingWrite = { sinceMs: performance.now(), done };
       pending = write;
       const onWritten = (error?: Error | null): void => settle(write, error);
-      if (terminal === undefined) standard.write(chunk, onWritten);
-      else writeTo(terminal, chunk, onWritten);
+      if (fd === undefined) standard.write(chunk, onWritten);
+      else writeTo(fd, chunk, onWritten);
     },
   });
   // Errors are reported through the write callbacks. Without a listener, the `error` event would crash the process.
   for (const stream of [standard, output]) stream.on('error', () => undefined);
   return output;
+}
+
+/** Returns a descriptor to write to instead of the built-in stream, if that stream is not suitable. */
+function findDirectDescriptor(fd: number): number | undefined {
+  if (isatty(fd)) return reopenNonBlocking(fd);
+  // The built-in stream reports success if a full disk has taken only a part of a write.
+  return fstatSync(fd).isFile() ? fd : undefined;
 }
 
 interface PendingWrite {

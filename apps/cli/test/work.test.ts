@@ -1,12 +1,19 @@
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Writable } from 'node:stream';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Topic } from '@rrmq/client';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 import { RealNodes } from './support/real-nodes.ts';
-import { Captured, ClosedPipe } from './support/shell.ts';
+import { Captured } from './support/shell.ts';
+
+const PROGRAM = fileURLToPath(new URL('../bin/rrmq.js', import.meta.url));
 
 let real: RealNodes;
 let topic: Topic;
@@ -325,15 +332,85 @@ describe('rrmq consume', () => {
     expect(await ran).toMatchObject({ code: 0, err: '' });
   });
 
-  it('releases unprinted messages when its output is closed', async () => {
-    await publish('a', 'b', 'c', 'd');
-    const ran = await real.run(['consume', topic.name], { stdout: new ClosedPipe(2) });
-    expect(ran).toMatchObject({ code: 0, err: '' });
-    expect(await stats()).toMatchObject({ ready: 2, leased: 0, acked: 2 });
+  it.each([10, 300, 5000])(
+    'acks exactly the messages of %i characters that it printed before its output was closed',
+    async (length) => {
+      const bodies = Array.from({ length: 250 }, (_, n) => `${n} `.padEnd(length, 'é'));
+      await publish(...bodies);
+      const writes: string[] = [];
+      const stdout = new Writable({
+        write(chunk: Buffer, _encoding, done): void {
+          if (writes.length === 1) return done(Object.assign(new Error(), { code: 'EPIPE' }));
+          writes.push(chunk.toString());
+          return done();
+        },
+      }).on('error', () => undefined);
+      const ran = await real.run(['consume', topic.name], { stdout });
+      expect(ran).toMatchObject({ code: 0, err: '' });
+      const printed = writes.join('').split('\n').slice(0, -1);
+      expect([...printed, ...(await real.bodies(topic.name))]).toEqual(bodies);
+      expect(await stats()).toMatchObject({ leased: 0, acked: printed.length });
+      // A pipe takes a longer write in parts.
+      expect(printed.length === 1 || Buffer.byteLength(writes.join('')) <= 4096).toBe(true);
+    },
+  );
+
+  it('acks no message that a full disk has cut off', async () => {
+    await publish('a'.repeat(3000), 'b'.repeat(3000), 'c');
+    const file = join(folder, 'limited');
+    const script = 'ulimit -f 4 && "$0" "$1" --url "$2" consume "$3" --until-empty > "$4"';
+    const args = ['-c', script, process.execPath, PROGRAM, real.url, topic.name, file];
+    await expect(promisify(execFile)('bash', args)).rejects.toThrow('EFBIG');
+    expect(await readFile(file, 'utf8')).toMatch(/^a{3000}\nb*$/);
+    expect(await stats()).toMatchObject({ ready: 2, leased: 0, acked: 1 });
+  });
+
+  it('prints a backlog in order as one JSON array', async () => {
+    const bodies = Array.from({ length: 1000 }, (_, n) => ({ n }));
+    for (let round = 0; round < 2; round++) await publish(...bodies);
+    const { out } = await real.run(['consume', topic.name, '-n', '1500', '-o', 'json']);
+    const printed = (JSON.parse(out) as { body: unknown }[]).map(({ body }) => body);
+    expect(printed).toEqual([...bodies, ...bodies.slice(0, 500)]);
+    expect(await stats()).toMatchObject({ ready: 500, acked: 1500, delivered: 1500 });
   });
 
   it('exits with 3 for an unknown topic', async () => {
     expect(await real.run(['consume', 'nowhere'])).toMatchObject({ code: 3, out: '' });
+  });
+});
+
+describe('--until-empty', () => {
+  it.each(['consume', 'work', 'forward'])(
+    'does not make %s wait for an empty topic',
+    async (command) => {
+      using proxy = new TestProxy(real.url);
+      const waits: unknown[] = [];
+      proxy.intercept = async ({ path, body, forward, respond }) => {
+        if (path.endsWith('/receive'))
+          waits.push((JSON.parse(String(body)) as { waitMs: number }).waitMs);
+        await respond(await forward());
+      };
+      await proxy.listen();
+      const env = { ...inPipe.env, RRMQ_WEBHOOK_SECRET: `whsec_${'A'.repeat(44)}` };
+      const rest = { work: ['--', 'true'], forward: [`${proxy.url}/hook`] }[command] ?? [];
+      const args = [command, topic.name, '--until-empty', ...rest];
+      expect(await real.run(args, { env, url: proxy.url })).toMatchObject({
+        code: 0,
+        err: '',
+      });
+      expect(waits).toEqual([0]);
+    },
+  );
+
+  it('waits for a job that another worker has leased and then releases', async () => {
+    await publish('held', 'free');
+    const [held] = await topic.receive();
+    const stdout = new Captured();
+    const ran = real.run(['consume', topic.name, '--until-empty'], { stdout });
+    await until('the other job', async () => (await stats()).acked === 1);
+    await held?.release();
+    expect(await ran).toMatchObject({ code: 0 });
+    expect(stdout.text).toBe('free\nheld\n');
   });
 });
 

@@ -320,17 +320,29 @@ async function* findOldestFirst(
   }
 }
 
+/** Bounds the jobs that wait in memory for a slow reader. */
+const PRINTED_TOGETHER_MAX = 100;
+
 /** Streams the messages, so that memory use stays constant for large topics. Resolves to their number. */
 async function printMessages(output: Output, found: Records): Promise<number> {
   const list = output.messages<MessageRecord<StoredMessage>>(recordText);
+  const unwritten: MessageRecord<StoredMessage>[] = [];
+  let written = Promise.resolve();
+  const flush = (): Promise<void> =>
+    (written = written.then(() => list.addAll(unwritten.splice(0))));
   let count = 0;
   try {
     for await (const message of found) {
-      await list.add(message);
+      // The event loop runs once the jobs of a page are used up, so no job waits for the next page.
+      if (unwritten.length === 0) {
+        await written;
+        setImmediate(() => void flush().catch(() => undefined));
+      }
       count += 1;
+      if (unwritten.push(message) >= PRINTED_TOGETHER_MAX) await flush();
     }
   } finally {
-    await list.end();
+    await flush().finally(() => list.end());
   }
   return count;
 }

@@ -4,13 +4,7 @@ import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { topicArgument } from '../../hints.ts';
 import { OutputClosed, reasonOf } from '../../io.ts';
 import { JsonSource } from '../../json-output.ts';
-import {
-  EXACT_BODIES,
-  type MessageRecord,
-  deliveryRecord,
-  recordText,
-  textOf,
-} from '../../message-content.ts';
+import { EXACT_BODIES, deliveryRecord, textOf } from '../../message-content.ts';
 import type { RecordList } from '../../output.ts';
 import { LeaseExtender, isLeaseLoss, receiveBatches } from '../../receive-loop.ts';
 import type { Session } from '../../session.ts';
@@ -18,6 +12,10 @@ import { parseInteger } from '../../units.ts';
 
 /** Maximum number of messages per receive request. The limit is low enough to leave messages for other consumers. */
 const BATCH_MAX = 100;
+
+/** The limit after a full batch that was printed within `FAST_MS`, which shows a backlog and a fast reader. */
+const BACKLOG_BATCH_MAX = 1000;
+const FAST_MS = 100;
 
 interface ConsumeOptions {
   readonly number?: number;
@@ -52,10 +50,11 @@ async function consume(session: Session, topic: string, options: ConsumeOptions)
   const { number = Number.POSITIVE_INFINITY, untilEmpty = false } = options;
   const { settings } = await client.topics.get(topic, call);
   const leases = new LeaseExtender(settings.leaseMs);
-  const list = output.messages<MessageRecord<unknown>>(recordText);
+  const list = output.jobs<Delivery>(deliveryRecord);
   let remaining = number;
   try {
-    const capacity = (): number => Math.min(remaining, BATCH_MAX);
+    let batchMax = BATCH_MAX;
+    const capacity = (): number => Math.min(remaining, batchMax);
     const batches = receiveBatches(session, {
       topic,
       capacity,
@@ -65,13 +64,30 @@ async function consume(session: Session, topic: string, options: ConsumeOptions)
     });
     for await (const batch of batches) {
       for (const delivery of batch) leases.hold(delivery);
+      const startedMs = performance.now();
       remaining -= await print(batch, leases, list, io.stop);
+      const isFast = batch.length === batchMax && performance.now() - startedMs < FAST_MS;
+      batchMax = isFast ? BACKLOG_BATCH_MAX : BATCH_MAX;
       if (remaining === 0) break;
     }
   } finally {
     leases.end();
     await list.end();
   }
+}
+
+const needsAnnouncement = ({ dedupUntil }: Delivery): boolean => dedupUntil === 'started';
+
+/** Splits a batch into runs that can be printed together. A job whose start must be announced is printed alone. */
+function splitAtAnnouncements(batch: readonly Delivery[]): [Delivery, ...Delivery[]][] {
+  const runs: [Delivery, ...Delivery[]][] = [];
+  for (const delivery of batch) {
+    const last = runs.at(-1);
+    if (last === undefined || needsAnnouncement(last[0]) || needsAnnouncement(delivery))
+      runs.push([delivery]);
+    else last.push(delivery);
+  }
+  return runs;
 }
 
 /** Tells the cluster that a prefetched job starts. Resolves to `false` if a duplicate has taken its lease back. */
@@ -92,20 +108,27 @@ async function announceStart(delivery: Delivery): Promise<boolean> {
 async function print(
   batch: readonly Delivery[],
   leases: LeaseExtender,
-  list: RecordList<MessageRecord<unknown>>,
+  list: RecordList<Delivery>,
   stop: AbortSignal,
 ): Promise<number> {
   const settled: Promise<void>[] = [];
   let handled = 0;
-  try {
-    for (const delivery of batch) {
-      if (stop.aborted) break;
-      if (delivery.dedupUntil !== 'started' || (await announceStart(delivery))) {
-        await list.add(deliveryRecord(delivery));
-        settled.push(delivery.ack());
-      }
-      handled += 1;
+  const onWritten = (count: number): 'stop' | undefined => {
+    for (const delivery of batch.slice(handled, handled + count)) {
+      settled.push(delivery.ack());
       leases.remove(delivery);
+    }
+    handled += count;
+    return stop.aborted ? 'stop' : undefined;
+  };
+  try {
+    for (const run of splitAtAnnouncements(batch)) {
+      if (stop.aborted) break;
+      const [first] = run;
+      if (needsAnnouncement(first) && !(await announceStart(first))) {
+        handled += 1;
+        leases.remove(first);
+      } else await list.addAll(run, onWritten);
     }
   } finally {
     const unprintedMessages = batch.slice(handled);

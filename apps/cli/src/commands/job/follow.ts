@@ -70,7 +70,7 @@ const describeSection = ({ step, attempt }: Section): string =>
   `${step === undefined ? 'the handler' : `step "${step}"`}, attempt ${attempt}`;
 
 /** Writes values as text to standard output, and notices to standard error. */
-class OutputText implements RecordList<OutputRecord> {
+class OutputText implements Omit<RecordList<OutputRecord>, 'addAll'> {
   readonly #session: Session;
   #section: number | undefined;
   #isLineOpen = false;
