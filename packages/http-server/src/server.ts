@@ -214,6 +214,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
       for (const part of [node.history, node.reports, node.outcomeWaits, problems, notifier])
         part.stop();
       await Promise.all([external.stop(), internal.stop()]);
+      for (const part of [node.leaseRenewer.lanes, ...node.deadlines.values()]) part.stop();
     },
   };
 }

@@ -1,10 +1,8 @@
 // Runs in the caller's thread, where timers may be fake. This file therefore uses no timers and reads no clocks.
-import { existsSync } from 'node:fs';
-import { URL } from 'node:url';
-import { Worker } from 'node:worker_threads';
+import { MessageChannel, type MessagePort, type Worker } from 'node:worker_threads';
 import { LocalClients } from './local-clients.ts';
-import { listPnpFlags } from './plug-and-play.ts';
 import {
+  type Assignment,
   type ClientQuery,
   EmbeddedError,
   type FromNode,
@@ -14,6 +12,7 @@ import {
   type ToNode,
 } from './protocol.ts';
 import { describeUnsupportedArchitecture, findUnsupportedRuntime } from './runtime.ts';
+import { keepThread, takeThread } from './spare-thread.ts';
 
 const CLOSED: Problem = { code: 'closed', message: 'The embedded queue is closed.' };
 
@@ -22,23 +21,26 @@ type Outcome = { readonly value: number } | { readonly problem: Problem };
 /** Controls the worker thread in which the node runs. */
 export class NodeThread {
   readonly #worker: Worker;
+  readonly #port: MessagePort;
   readonly #clients = new LocalClients();
   readonly #pending = new Map<number, (outcome: Outcome) => void>();
   #lastId = 0;
+  #isInMemory = false;
   /** Why the node has stopped, if it has. */
   #ended: Problem | undefined;
   #closing: Promise<void> | undefined;
   #onError: ((error: Error) => void) | undefined;
+  readonly #onCrash = (cause: Error): void => this.#fail(unexpected(String(cause), cause));
+  readonly #onExit = (code: number): void =>
+    this.#fail(unexpected(`Its thread exited with code ${code}`));
 
   constructor() {
     requireNodeJs();
-    // The caller's flags, such as loaders and `--input-type`, are not meant for the node.
-    this.#worker = new Worker(threadFile(), { execArgv: listPnpFlags(), name: 'rrmq' });
-    this.#worker.on('message', (message: FromNode) => this.#receive(message));
-    this.#worker.on('error', (cause) => this.#fail(unexpected(String(cause), cause)));
-    this.#worker.on('exit', (code) =>
-      this.#fail(unexpected(`Its thread exited with code ${code}`)),
-    );
+    this.#worker = takeThread().on('error', this.#onCrash).on('exit', this.#onExit);
+    const { port1, port2 } = new MessageChannel();
+    this.#port = port1.on('message', (message: FromNode) => this.#receive(message));
+    const assignment: Assignment = { port: port2, environment: { ...process.env } };
+    this.#worker.postMessage(assignment, [port2]);
   }
 
   /** Starts the node and returns its URL. If the start fails, the thread has ended by the time this method rejects. */
@@ -50,6 +52,7 @@ export class NodeThread {
       if (options.dataDir !== undefined) require64Bits();
       const port = await this.request({ kind: 'start', options });
       this.#onError = onError;
+      this.#isInMemory = options.dataDir === undefined;
       const url = `http://127.0.0.1:${port}`;
       this.#clients.open(url);
       return url;
@@ -70,23 +73,28 @@ export class NodeThread {
     return outcome.value;
   }
 
-  /** Stops the node and ends its thread. Rejects if the node has failed. */
+  /** Stops the node and gives up its thread. Rejects if the node has failed. */
   async close(): Promise<void> {
     this.#closing ??= this.#close();
     await this.#closing;
   }
 
   async #close(): Promise<void> {
+    let isReusable = false;
     try {
       await this.request({ kind: 'close' });
+      // Only the end of a thread releases everything that it holds in a data directory.
+      isReusable = this.#isInMemory && this.#ended === undefined;
     } finally {
       this.#end(CLOSED);
-      await this.#worker.terminate();
+      if (isReusable)
+        await keepThread(this.#worker.off('error', this.#onCrash).off('exit', this.#onExit));
+      else await this.#worker.terminate();
     }
   }
 
   #send(message: ToNode): void {
-    this.#worker.postMessage(message, []);
+    this.#port.postMessage(message, []);
   }
 
   #receive(message: FromNode): void {
@@ -109,6 +117,7 @@ export class NodeThread {
 
   #end(problem: Problem): void {
     this.#ended ??= problem;
+    this.#port.close();
     this.#clients.close();
     for (const settle of this.#pending.values()) settle({ problem });
     this.#pending.clear();
@@ -130,14 +139,4 @@ function requireNodeJs(): void {
 function require64Bits(): void {
   const message = describeUnsupportedArchitecture();
   if (message !== undefined) throw new EmbeddedError({ code: 'failed', message });
-}
-
-function threadFile(): URL {
-  // In a CommonJS bundle, `import.meta.url` is undefined.
-  const url = import.meta.url;
-  const file = URL.canParse(url) ? new URL('embedded-thread.cjs', url) : undefined;
-  if (file !== undefined && existsSync(file)) return file;
-  const message =
-    'Cannot start the embedded queue because embedded-thread.cjs is missing. If you bundle your application, mark the package that provides startEmbedded as external.';
-  throw new EmbeddedError({ code: 'failed', message });
 }

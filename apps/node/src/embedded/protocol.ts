@@ -1,5 +1,12 @@
 // The messages between the caller's thread and the worker thread that runs the node. They are plain data, so it does not
 // matter which realm created them.
+import type { MessagePort } from 'node:worker_threads';
+
+/** Gives a thread to a queue. Each queue has its own port, so a late message cannot reach the next one. */
+export interface Assignment {
+  readonly port: MessagePort;
+  readonly environment: NodeJS.ProcessEnv;
+}
 
 export interface NodeOptions {
   /** An absolute path. If `undefined`, the data is kept in memory. */

@@ -4,13 +4,41 @@ import { assert } from '@rrmq/raft/internal';
 import type { RunningNode } from '../compose.ts';
 import { standardOutput } from '../process/output.ts';
 import { problemOf, startEmbeddedNode } from './embedded-node.ts';
-import type { Activity, ClientQuery, FromNode, NodeOptions, Request, ToNode } from './protocol.ts';
+import type {
+  Activity,
+  Assignment,
+  ClientQuery,
+  FromNode,
+  NodeOptions,
+  Request,
+  ToNode,
+} from './protocol.ts';
 import { QueueClock } from './queue-clock.ts';
 import { TimeTravel } from './time-travel.ts';
 
+/** How long a thread waits for another queue. Tests that are further apart gain little from it. */
+const SPARE_MS = 5_000;
+
+/** Serves one queue after another. */
 export function serveRequests(saveCodeCache: () => Promise<void>): void {
-  assert(parentPort !== null, 'an embedded node must run in a worker thread');
-  new RequestServer(parentPort, saveCodeCache).listen();
+  const parent = parentPort;
+  assert(parent !== null, 'an embedded node must run in a worker thread');
+  let current: MessagePort | undefined;
+  let saving: Promise<void> | undefined;
+  // The caller ends the thread, because only the caller knows whether a queue is on its way.
+  const expiry = setTimeout(() => {
+    if (current === undefined) parent.postMessage('unused', []);
+  }, SPARE_MS);
+  parent.on('message', ({ port, environment }: Assignment) => {
+    current = port;
+    for (const name of Object.keys(process.env)) Reflect.deleteProperty(process.env, name);
+    Object.assign(process.env, environment);
+    port.on('close', () => {
+      if (current === port) current = undefined;
+      expiry.refresh();
+    });
+    new RequestServer(port, () => (saving ??= saveCodeCache())).listen();
+  });
 }
 
 interface Started {

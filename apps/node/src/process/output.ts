@@ -84,6 +84,12 @@ export class Output {
         sleep(SLOW_READER_RETRY_MS);
       }
     }
+    // The next embedded queue in this thread must not print what the reader has missed.
+    this.#chunk = Buffer.alloc(0);
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#dropped = 0;
+    this.#behindSinceMs = undefined;
     return true;
   }
 

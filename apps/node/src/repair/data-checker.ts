@@ -75,10 +75,11 @@ export class DataChecker implements SnapshotChecks {
     this.#stopping.abort();
   }
 
-  /** Waits without keeping the process alive. Resolves to whether the node is still running. */
+  /** Waits without keeping the process alive, at most until the node stops. Resolves to whether the node is still running. */
   async sleep(ms: number): Promise<boolean> {
-    await setTimeout(ms, undefined, { ref: false });
-    return !this.signal.aborted;
+    const { signal } = this;
+    await setTimeout(ms, undefined, { ref: false, signal }).catch(() => undefined);
+    return !signal.aborted;
   }
 
   async checkFile(pause: () => Promise<void>): Promise<void> {

@@ -17,7 +17,7 @@ export class Deadlines {
   readonly #delayMs: number;
   #first: DeadlineEntry | undefined;
   #last: DeadlineEntry | undefined;
-  #armed = false;
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(delayMs: number) {
     this.#delayMs = delayMs;
@@ -30,7 +30,7 @@ export class Deadlines {
     if (this.#last === undefined) this.#first = entry;
     else this.#last.next = entry;
     this.#last = entry;
-    if (!this.#armed) this.#arm(this.#delayMs);
+    if (this.#timer === undefined) this.#arm(this.#delayMs);
   }
 
   /** Removes an entry, which must be in the list. */
@@ -48,20 +48,25 @@ export class Deadlines {
     entry.next = undefined;
   }
 
+  /** Cancels the timer. Call this once no request is left. */
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+
   #arm(delayMs: number): void {
-    this.#armed = true;
     // The timer need not keep the process alive, because each waiting client has an open connection.
-    setTimeout(() => this.#expireDue(), Math.ceil(delayMs)).unref();
+    this.#timer = setTimeout(() => this.#expireDue(), Math.ceil(delayMs)).unref();
   }
 
   #expireDue(): void {
     const nowMs = performance.now();
-    this.#armed = false;
+    this.#timer = undefined;
     while (this.#first !== undefined && this.#first.dueAtMs <= nowMs) {
       const entry = this.#first;
       this.leave(entry);
       entry.expire();
     }
-    if (this.#first !== undefined && !this.#armed) this.#arm(this.#first.dueAtMs - nowMs);
+    if (this.#first !== undefined && this.#timer === undefined)
+      this.#arm(this.#first.dueAtMs - nowMs);
   }
 }

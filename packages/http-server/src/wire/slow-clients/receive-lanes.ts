@@ -75,6 +75,11 @@ export class ReceiveLanes {
     if (request.isAbandoned) this.#abandon(request);
   }
 
+  /** Cancels the timer, which would keep the stopped node in memory. */
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
   #abandon(request: LaneRequest): void {
     const { topic, leases = [] } = request;
     request.isAbandoned = true;
