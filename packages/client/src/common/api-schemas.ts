@@ -26,7 +26,12 @@ export { rootRoutes, routes } from './api-summary.computed.ts';
 export type ReplyParser = (json: unknown) => unknown;
 
 /** The responses that a client may edit and send back. They keep the settings that a later release adds. */
-const DEFINITIONS = new Set<V1EndpointName>(['getTopic', 'getSchedule', 'listSubscriptions']);
+const DEFINITIONS = new Set<V1EndpointName>([
+  'getTopic',
+  'getSchedule',
+  'listSchedules',
+  'listSubscriptions',
+]);
 
 /** Returns the parser for a `/v1` response, or `undefined` if the endpoint has no JSON result with that status. */
 export function replyParser(name: V1EndpointName, status: number): ReplyParser | undefined {
