@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { pathToFileURL } from 'node:url';
 import { NODE_ENV } from '../cluster/cluster.ts';
 import { PACKAGE_DIRECTORY } from '../run.ts';
 import { WAIT_MS_MAX } from '../waiting.ts';
@@ -35,6 +36,9 @@ const runCli = (setting: Setting, ...args: string[]): Promise<string> =>
 const runScript = (setting: Setting, code: string): Promise<string> =>
   runProgram(setting, process.execPath, ['--input-type=module', '--eval', code]);
 
+const embeddedUrlOf = ({ checkout }: Setting): URL =>
+  pathToFileURL(join(checkout, 'apps/node/dist/embedded.js'));
+
 /** Runs small tests, each with a new client, a topic, a worker and three jobs. */
 const embeddedTests =
   (sharesQueue: boolean): Side =>
@@ -43,7 +47,7 @@ const embeddedTests =
       runScript(
         setting,
         `import { connect } from '@rrmq/client';
-        import { startEmbedded } from 'rrmq-node/embedded';
+        const { startEmbedded } = await import(${JSON.stringify(embeddedUrlOf(setting))});
         const shared = ${sharesQueue} ? await startEmbedded() : undefined;
         for (let test = 0; test < ${size}; test++) {
           const queue = shared ?? (await startEmbedded());
