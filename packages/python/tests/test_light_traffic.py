@@ -134,7 +134,9 @@ async def test_a_worker_cancels_its_poll_instead_of_waiting_for_a_response(
         await wait_until(lambda: relay.count(b'"waitMs":20000'))
         relay.responses.clear()
         await getattr(client if action == "close" else worker, action)()
-        assert relay.count(b"lease=none") == len(relay.responses) == 1
+        # The node greets a new connection with an interim response, which is not a ping.
+        responses = [each for each in relay.responses if each != b"HTTP/1.1 102 Processing\r\n\r\n"]
+        assert relay.count(b"lease=none") == len(responses) == 1
 
 
 async def test_a_stopping_worker_gives_back_the_jobs_of_a_response_that_is_on_its_way(
