@@ -104,6 +104,8 @@ export class Call implements DeadlineEntry {
   bodyHash: string | undefined;
   /** The `Idempotency-Key` header, if the endpoint supports it. */
   idempotencyKey: string | undefined;
+  /** The client's own name for its idempotency key, and the text that it is a hash of. A request needs it several times. */
+  ownKey: { readonly text: string; readonly name: string } | undefined;
   /** The topic whose messages the response delivers. */
   deliveredTopic: string | undefined;
   /**

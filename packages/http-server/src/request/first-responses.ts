@@ -46,9 +46,11 @@ const parseReply = (result: QueueResult | undefined): Reply | undefined =>
 
 /** Returns the response that was stored for an earlier attempt of the request, if there is one. */
 export function findFirstReply(call: Call): Reply | undefined {
+  const stored = findStoredRequest(call);
+  if (stored === undefined) return undefined;
   const first = findFirstResponse(call);
   if (first !== undefined) return toFirstReply(first);
-  return parseReply(findStoredRequest(call)?.resultFor(errorHashOf(call)));
+  return parseReply(stored.resultFor(errorHashOf(call)));
 }
 
 /**

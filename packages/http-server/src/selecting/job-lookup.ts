@@ -92,16 +92,16 @@ export function changeJob(call: Call, change: JobChange): MaybeReply {
   const { id = '' } = call.params;
   if (!isJobReference(id)) return unknownMessage(topic, id);
   const attempt = (): MaybeReply => {
-    const early = change.checkInput?.() ?? findFirstReply(call);
+    // A result stored before `repeatedResponses` is recognized only by its command, even if the topic has been deleted.
+    const mayRepeat = findStoredRequest(call) !== undefined;
+    const early = change.checkInput?.() ?? (mayRepeat ? findFirstReply(call) : undefined);
     if (early !== undefined) return early;
     const found = lookUpJob(queue, topic, id);
     const location = found
       ? { topic: found.topic, ...currentIdOf(found) }
       : { topic, ...(parseMessageId(id) ?? NO_JOB) };
-    const repeated = findResult(call);
+    const repeated = mayRepeat ? findResult(call) : undefined;
     if (repeated !== undefined) return change.replyTo(repeated, location);
-    // A result stored before `repeatedResponses` is recognized only by its command, even if the topic has been deleted.
-    const mayRepeat = findStoredRequest(call) !== undefined;
     if (found === undefined && !mayRepeat && queue.restoring() === undefined) {
       const missing = queue.has(topic) ? unknownMessage(topic, id) : unknownTopic(topic);
       // Unlike an ID, a dedup ID can name a newer job by the time that the request is repeated.
