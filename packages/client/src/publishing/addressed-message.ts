@@ -9,6 +9,7 @@ import {
   type MessageFields,
   type NewMessage,
   asReceived,
+  bytesOf,
   encodeMessage,
   jobNameOf,
 } from '../messages/message-codec.ts';
@@ -53,7 +54,8 @@ export function encodeAddressed(
   try {
     const fields = tracer.traced(message, span?.carrier());
     const json = encodeInline(encodeMessage(message.body, fields, `${name}.body`));
-    const problem = messageProblem(json);
+    const problem =
+      bytesOf(message.body) === undefined ? findOptionProblem(fields) : messageProblem(json);
     if (problem !== undefined) throw invalidCall('invalid-body', `${name}: ${problem}.`);
     const validation = validateBody(isHandle ? target[SCHEMA] : undefined, message, `${name}.body`);
     span?.end();
@@ -62,6 +64,12 @@ export function encodeAddressed(
     span?.fail(error);
     throw error;
   }
+}
+
+/** Checks the options of a message without parsing its JSON body again. Most messages have none, and need no schema. */
+function findOptionProblem(fields: MessageFields): string | undefined {
+  const { text } = encodeMessage(null, fields);
+  return text === '{"body":null}' ? undefined : messageProblem(text);
 }
 
 /** Validates and serializes the options that several messages share. Each JSON member has a leading comma. */

@@ -73,6 +73,18 @@ describe('the SDK', () => {
     expect(await listLoaded(writeProgram(file, header + ONE_JOB))).toEqual(CLIENT);
   });
 
+  it('publishes a flow, changes and cancels jobs, and puts a schedule without got or Zod', async () => {
+    const calls = withClient(`
+      await client.topics.ensure('calls');
+      const topic = client.topic('calls');
+      await client.flows.publish([{ name: 'only', topic, body: 1 }]);
+      const { id } = await topic.publish(2);
+      await topic.change(id, { priority: 9 });
+      await topic.cancel(id);
+      await client.schedules.put('yearly', { topic, cron: '0 0 1 1 *', message: { body: 3 } });`);
+    expect(await listLoaded(writeProgram('calls.mjs', IMPORT + calls))).toEqual(CLIENT);
+  });
+
   it('loads got and Zod when it needs them', async () => {
     const purge = "await client.topics.ensure('old'); await client.topics.purge('old');";
     const file = writeProgram('purge.mjs', IMPORT + withClient(purge));
