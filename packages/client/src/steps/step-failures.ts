@@ -25,6 +25,8 @@ interface Failure {
   isCaught: boolean;
   /** Set if a fan-out has returned the failure among its outcomes, instead of throwing it. */
   readonly isCollected?: true;
+  /** For a collected failure, whether this run has reported that its scope threw another error. */
+  isUnrelated?: boolean;
 }
 
 /**
@@ -157,7 +159,10 @@ export class StepFailures {
     const causes = this.#listCauses(error).filter(({ call }) => call.scope === scope);
     const repeated = causes.filter(({ remedy }) => remedy !== 'redrive');
     const undecided = [...this.#undecided].filter(({ call }) => call.scope === scope);
-    for (const failure of [...repeated, ...undecided]) this.#mark(failure, false);
+    for (const failure of [...repeated, ...undecided]) {
+      if (failure.isCollected) this.#releaseCollected(failure, !causes.includes(failure));
+      else this.#mark(failure, false);
+    }
     // `Promise.all` reports only its first failure, but a redrive must also repeat the other children that failed.
     const first = causes.find(({ remedy }) => remedy === 'redrive-child');
     const siblings = new Set(scope.calls.slice(0, first?.callsBefore ?? 0));
@@ -234,8 +239,21 @@ export class StepFailures {
     if (!isCaught) this.#undecided.delete(failure);
     if (failure.isCaught === isCaught) return;
     failure.isCaught = isCaught;
-    const { name, kind } = failure.call;
-    const members = `,"error":${stringifyExact(failure.error)},"caught":${isCaught}`;
+    this.#report(failure);
+  }
+
+  /** Reports even a failure that is not caught, because an earlier attempt may have thrown another error. */
+  #releaseCollected(failure: Failure, isUnrelated: boolean): void {
+    this.#undecided.delete(failure);
+    if (!failure.isCaught && failure.isUnrelated === isUnrelated) return;
+    failure.isCaught = false;
+    failure.isUnrelated = isUnrelated;
+    this.#report(failure);
+  }
+
+  #report({ call: { name, kind }, error, isCaught, isUnrelated }: Failure): void {
+    const unrelated = !isCaught && isUnrelated === true ? ',"unrelated":true' : '';
+    const members = `,"error":${stringifyExact(error)},"caught":${isCaught}${unrelated}`;
     this.#recorder.add({ name, kind, members, isBarrier: true });
   }
 }

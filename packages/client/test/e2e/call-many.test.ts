@@ -170,6 +170,25 @@ describe('job.callMany', () => {
     expect(runs.toSorted((a, b) => Number(a) - Number(b))).toEqual([0, 0, 1, 2, 2]);
   });
 
+  it.each([
+    ['its own error', false],
+    ["a child's error", true],
+  ])(
+    'is a cause of dead letters itself only for its own error, after throwing %s',
+    async (_, wraps) => {
+      children.consume(() => new Reject('The model is down'), quiet);
+      parents.consume(async (job) => {
+        const [outcome] = await job.callMany('page', children, range(1), { settle: true });
+        const cause: unknown = wraps && outcome?.status === 'rejected' ? outcome.reason : undefined;
+        throw new Reject('The report is invalid', { cause });
+      }, quiet);
+      const { id } = await parents.publish(null);
+      await untilState(id, 'dead');
+      const response = await fetch(`${queue.url}/v1/dead/causes`);
+      expect((await response.text()).includes('The report is invalid')).toBe(!wraps);
+    },
+  );
+
   it('keeps the outcomes that the handler has acted on, when an earlier child fails the job', async () => {
     const runs: unknown[] = [];
     children.consume(({ body, redrives }) => {

@@ -88,7 +88,7 @@ const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>
     'reopen',
   ],
   call: ['message', 'error', 'caught'],
-  calls: ['children', 'error', 'caught'],
+  calls: ['children', 'error', 'caught', 'unrelated'],
   signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
   sleep: ['sleepMs', 'closed'],
 };
@@ -147,6 +147,10 @@ export const stepUpdateSchema = strictObject({
   caught: [
     z.boolean('must be true or false').exactOptional(),
     'Whether the handler has continued after the `error`. A caught error is final. Otherwise, a `run` can be recorded again, and the dead children of a `call` or `calls` are redriven with their job. Default: `false`.',
+  ],
+  unrelated: [
+    z.literal(true, 'must be true').exactOptional(),
+    'Reports that the handler has failed with an error of its own after a `calls` step with `settle`. The dead children are still redriven with their job, but do not count as the cause of its failure.',
   ],
   attempt: [
     wholeNumber(1, COUNT_MAX).exactOptional(),
@@ -214,8 +218,10 @@ export const stepUpdateSchema = strictObject({
     reject('error', 'cannot be combined with children');
   if ('started' in fields && ('result' in fields || 'error' in fields))
     reject('started', 'cannot be combined with result or error');
-  for (const field of ['caught', 'attempt', 'retryInMs', 'exhausted'])
+  for (const field of ['caught', 'unrelated', 'attempt', 'retryInMs', 'exhausted'])
     if (field in fields && !('error' in fields)) reject(field, 'requires error');
+  if ('unrelated' in fields && fields.caught === true)
+    reject('unrelated', 'cannot be combined with caught');
   const isOutcome = 'retryInMs' in fields || 'exhausted' in fields || fields.caught === true;
   if ('reopen' in fields && (isOutcome || !('attempt' in fields)))
     reject(

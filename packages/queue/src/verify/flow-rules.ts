@@ -9,6 +9,7 @@ import {
   failuresOf,
   flowStateOf,
   isDeadChild,
+  isUnrelatedCall,
   isOpenStep,
 } from '../state/jobs/flow-rows.ts';
 import { addPhase } from '../state/jobs/step-revisions.ts';
@@ -134,6 +135,7 @@ function areDurableStepsValid(flow: FlowRow, steps: readonly StepRow[]): boolean
     steps.every(isValid) &&
     areRevisionsValid(flow, steps) &&
     job.deadChildren === steps.filter(isDeadChild).length &&
+    (flow.unrelatedCalls ?? 0) === steps.filter(isUnrelatedCall).length &&
     (job.isSuspended ? status === 'live' : job.wake === undefined) &&
     (!job.isRetained || status === 'completed')
   );

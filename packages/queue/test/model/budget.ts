@@ -2,7 +2,7 @@ import { has } from '@rrmq/contract/features';
 import { ATTRIBUTE_OVERHEAD_BYTES } from '../../src/limits.ts';
 import type { Message, NewMessage } from '../../src/message/message.ts';
 import type { DeathReason } from '../../src/views/queue-view.ts';
-import { failStep, hasDeadChildren, ownStepOf, removeStep, stepOf } from './flow-steps.ts';
+import { failStep, diesOfChild, ownStepOf, removeStep, stepOf } from './flow-steps.ts';
 import { freeIdOfDiscarded } from './freed-dedup-ids.ts';
 import { type Delay, type ModelMessage, originalOf, shortened } from './model-message.ts';
 import type { ReferenceState } from './state.ts';
@@ -77,7 +77,7 @@ export function deadLetter(
   const given = isHandled ? held.history.at(-1) : undefined;
   const text = shortened(given?.reason ?? '') || `The message became a dead letter (${reason}).`;
   if (step !== undefined) failStep(state, step, text, cause === 'dependency');
-  if (own !== undefined) failStep(state, own, text, isHandled && hasDeadChildren(state, held));
+  if (own !== undefined) failStep(state, own, text, isHandled && diesOfChild(state, held));
 }
 
 /** Prepares the copy of a message that is dying. */

@@ -77,6 +77,10 @@ export const countAwaited = ({ job }: ModelFlow): number =>
 export const hasDeadChildren = (state: ReferenceState, held: ModelMessage): boolean =>
   ownStepOf(state, held)?.flow.steps.some(isDeadChild) === true;
 
+export const diesOfChild = (state: ReferenceState, held: ModelMessage): boolean =>
+  ownStepOf(state, held)?.flow.steps.some((step) => isDeadChild(step) && !step.call?.isExcused) ===
+  true;
+
 export const countSteps = ({ steps }: ModelFlow, ...statuses: ModelStep['status'][]): number =>
   steps.filter(({ status }) => statuses.includes(status)).length;
 

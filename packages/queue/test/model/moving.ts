@@ -9,7 +9,7 @@ import type { MoveTask } from '../../src/views/queue-view.ts';
 import { admissionOf, paceOf } from './background-tasks.ts';
 import { charge, copyDead, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { nextToDeliver } from './delivery-order.ts';
-import { hasDeadChildren } from './flow-steps.ts';
+import { diesOfChild } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
 import { hasCapacity, refusalOf } from './publishing.ts';
 import { checkFromStep, planForgetting, rerun } from './reruns.ts';
@@ -57,7 +57,7 @@ export function moveToDeadLetterTopic(
   const { job, sequence, publishedAt } = held.message;
   const to = otherTopic(state, from, name);
   if (to === undefined || job?.step !== undefined || checkAdmission(to, held)) return false;
-  if (hasDeadChildren(state, held)) return false;
+  if (diesOfChild(state, held)) return false;
   const first = job?.origin ?? { topicNumber: from.number, sequence, publishedAt };
   const reason = held.history.at(-1)?.reason ?? '';
   const origin: Origin = {

@@ -203,6 +203,8 @@ export interface ModelCall {
   /** The reason that each child had when it last left such a `settled`, which counts toward the size of the job. */
   readonly keptReasons: Map<ModelStep, string>;
   hasEscaped: boolean;
+  /** Whether the handler's latest report was about an error of its own. */
+  isExcused?: boolean;
   /** Whether the step has children to publish, and none that are unfinished. */
   needsHandler: boolean;
   isAdmitting: boolean;

@@ -149,7 +149,7 @@ export function reportRun(
 export function reportChild(
   state: ReferenceState,
   step: DurableModelStep,
-  { error, isCaught }: NonNullable<StepUpdate['failure']>,
+  { error, isCaught, isUnrelated }: NonNullable<StepUpdate['failure']>,
 ): void {
   const { durable, status } = step;
   if (step.call && !step.hasFailed) return;
@@ -157,6 +157,7 @@ export function reportChild(
   if (isCallStep(step)) {
     const { call } = step;
     call.hasEscaped = call.settle && !isCaught;
+    call.isExcused = call.settle && isUnrelated === true;
     if (isCaught) setCallPhase(state, step, call.settle ? 'completed' : 'removed', 'caught');
     else deriveCall(state, step);
   } else if (isCaught && durable.phase === 'pending') giveOutcome(state, step, 'caught');

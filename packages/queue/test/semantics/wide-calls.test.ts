@@ -47,6 +47,11 @@ function add(
 const report = (t: Script, isCaught: boolean) =>
   t.record('job', [{ ...CALLS, failure: { error: '{}', reason: '', isCaught } }]);
 
+const reportOwnError = (t: Script) =>
+  t.record('job', [
+    { ...CALLS, failure: { error: '{}', reason: '', isCaught: false, isUnrelated: true } },
+  ]);
+
 /** Settles the next children of topic `u`. `+` completes one with its own text as the result, and `-` rejects one. */
 function work(t: Script, actions: string): void {
   for (const action of actions) {
@@ -201,6 +206,52 @@ describeRules('a calls step', (start) => {
       expect(t.states('u')).toEqual(states);
     },
   );
+
+  const reportChildError = (t: Script) => report(t, false);
+
+  it.each([
+    ['its own error', [reportOwnError], true],
+    ["a child's error", [reportChildError], false],
+    ["its own error after a child's", [reportChildError, reportOwnError], true],
+    ["a child's error after its own", [reportOwnError, reportChildError], false],
+  ])(
+    'with settle, moves a job to its dead-letter topic unless a child is the cause: %s',
+    async (_, reports, moves) => {
+      const t = await waiting(2, true);
+      t.create('failed');
+      t.update({ deadLetterTo: { topic: 'failed', restartTtl: false } });
+      work(t, '-+');
+      t.receive();
+      for (const each of reports) each(t);
+      t.reject('job');
+      expect([t.states(), t.states('failed')]).toEqual(
+        moves ? [{}, { job: 'ready' }] : [{ job: 'dead' }, {}],
+      );
+    },
+  );
+
+  it('with settle, does not resume a job that has died of its own error when its child is repaired', async () => {
+    const t = await waiting(2, true);
+    work(t, '-+');
+    t.receive();
+    reportOwnError(t);
+    t.reject('job');
+    t.run({ kind: 'redrive', topic: 'u' });
+    work(t, '+');
+    finishTasks(t);
+    expect(t.states()).toEqual({ job: 'dead' });
+  });
+
+  it('with settle, redrives the dead children of a job that has died of its own error', async () => {
+    const t = await waiting(2, true);
+    work(t, '-+');
+    t.receive();
+    reportOwnError(t);
+    t.reject('job');
+    t.run({ kind: 'redrive', topic: 't' });
+    finishTasks(t);
+    expect(t.states('u')).toEqual({ 0: 'ready' });
+  });
 
   it('with settle, has new outcomes after the redrive of an escaped failure', async () => {
     const t = await waiting(3, true);

@@ -63,12 +63,14 @@ const somePublishing = (topic: string, to: string): fc.Arbitrary<Act[]> =>
       return [record(topic, [{ ...CALLS, children }]), ...pages, record(topic, [CALLS], true)];
     });
 
+const ESCAPED = { error: '{}', reason: '', isCaught: false } as const;
+const someFailure = fc.constantFrom(ESCAPED, ESCAPED, { ...ESCAPED, isCaught: true }, {
+  ...ESCAPED,
+  isUnrelated: true,
+} as const);
+
 const someReport = (topic: string): fc.Arbitrary<Act[]> =>
-  fc
-    .boolean()
-    .map((isCaught) => [
-      record(topic, [{ ...CALLS, failure: { error: '{}', reason: '', isCaught } }]),
-    ]);
+  someFailure.map((failure) => [record(topic, [{ ...CALLS, failure }])]);
 
 const someRedrive: fc.Arbitrary<Act[]> = fc
   .record(
@@ -128,7 +130,7 @@ const someRound = (to: string): fc.Arbitrary<Act[]> =>
   fc
     .tuple(
       fc.array(fc.constantFrom('ack', 'reject'), { minLength: 2, maxLength: 7, size: 'max' }),
-      fc.constantFrom(false, false, true),
+      someFailure,
       fc.oneof(
         { weight: 4, arbitrary: fc.constant(run({ kind: 'redrive', topic: 't' })) },
         fc.constantFrom(
@@ -142,10 +144,10 @@ const someRound = (to: string): fc.Arbitrary<Act[]> =>
       ),
       fc.constantFrom(0, 2, 9, 9),
     )
-    .map(([actions, isCaught, repair, advances]) => [
+    .map(([actions, failure, repair, advances]) => [
       ...actions.flatMap((action) => [...work(to, action), ADVANCE]),
       receive('t'),
-      record('t', [{ ...CALLS, failure: { error: '{}', reason: '', isCaught } }]),
+      record('t', [{ ...CALLS, failure }]),
       settle('t', 'reject'),
       repair,
       ...Array.from({ length: advances }, () => ADVANCE),

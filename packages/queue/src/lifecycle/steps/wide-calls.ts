@@ -30,7 +30,7 @@ export const newCallRow = (given: Pick<CallRow, 'topic' | 'total' | 'settle'>): 
   awaitingFrom: 0,
   isAdmitting: false,
   rounds: 0,
-  hasEscaped: false,
+  thrown: 'nothing',
 });
 
 interface ChildChange {
@@ -131,7 +131,7 @@ function leaveDead(
 function deriveStatus(call: CallRow): StepStatus {
   const isWaiting = countLiveChildren(call) > 0;
   if (call.settle && isWaiting) return 'live';
-  if (call.settle) return call.hasEscaped && call.dead > 0 ? 'dead' : 'completed';
+  if (call.settle) return call.thrown !== 'nothing' && call.dead > 0 ? 'dead' : 'completed';
   if (call.dead > 0) return 'dead';
   if (call.removed > 0) return 'removed';
   return isWaiting ? 'live' : 'completed';
@@ -167,16 +167,23 @@ export function changeCall(state: QueueState, id: StepId, before: StepRow, call:
   else changeStep(state, id, { before, after });
 }
 
+interface CallReport {
+  readonly error: string;
+  readonly isCaught: boolean;
+  readonly isUnrelated?: true;
+}
+
 /** Records that the handler has caught a failure of a `calls` step, or that the failure has escaped after all. */
 export function markCallFailure(
   state: QueueState,
   id: StepId,
   before: StepRow,
-  { error, isCaught }: { readonly error: string; readonly isCaught: boolean },
+  { error, isCaught, isUnrelated }: CallReport,
 ): void {
   const { call, durable } = before;
   if (call === undefined || durable === undefined || !before.hasFinished) return;
-  const marked = patch(call, { hasEscaped: call.settle && !isCaught });
+  const thrown = isUnrelated ? 'unrelated' : 'child';
+  const marked = patch(call, { thrown: call.settle && !isCaught ? thrown : 'nothing' });
   const step = isCaught
     ? patch(withPhase(before, call.settle ? 'completed' : 'removed', 'caught'), { call: marked })
     : follow(before, marked);

@@ -38,8 +38,11 @@ export interface CallRow {
   readonly isAdmitting: boolean;
   /** With `settle`, how often all children have finished. A redrive of an escaped failure starts another round. */
   readonly rounds: number;
-  /** With `settle`, whether the handler has thrown a child's failure, so that dead children fail the step after all. */
-  readonly hasEscaped: boolean;
+  /**
+   * With `settle`, what the handler has thrown right after the step: nothing, the failure of a child, or an unrelated
+   * error. If it has thrown, dead children fail the step after all, so that a redrive repeats them.
+   */
+  readonly thrown: 'nothing' | 'child' | 'unrelated';
 }
 
 /** The neighbors of a child in the list of dead children. */
@@ -91,7 +94,7 @@ export const CALL_ROW = where(
     awaitingFrom: COUNT,
     isAdmitting: BOOLEAN,
     rounds: U32,
-    hasEscaped: BOOLEAN,
+    thrown: oneOf(['nothing', 'child', 'unrelated']),
   }),
   ({ published, total }) => published <= total,
 );

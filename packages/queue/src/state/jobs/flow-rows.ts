@@ -174,6 +174,8 @@ interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   readonly hasInbox?: true;
   /** Set if the job has counted its children from the start, so that it has none unless `children` is set. */
   readonly countsAllChildren?: true;
+  /** Number of the job's `deadChildren` that are `isUnrelatedCall`. It is absent while it is 0. */
+  readonly unrelatedCalls?: number | undefined;
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
   readonly reservedUntil?: number;
@@ -266,6 +268,10 @@ export const isCallStep = ({ durable }: StepRow): boolean =>
 /** Returns whether a step has a dead child whose failure the job has not caught. A `calls` step counts as one child. */
 export const isDeadChild = (step: StepRow): boolean =>
   isCallStep(step) && step.status === 'dead' && step.durable?.phase === 'failed';
+
+/** Returns whether a step has dead children that a redrive repeats, although its job has failed for another reason. */
+export const isUnrelatedCall = (step: StepRow): boolean =>
+  step.call?.thrown === 'unrelated' && isDeadChild(step);
 
 export interface StepRow extends StepFields, StepParts {}
 
@@ -364,6 +370,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   },
   { bit: 12, fields: { children: CHILD_COUNTS } },
   { bit: 13, fields: { countsAllChildren: oneOf([true]) } },
+  { bit: 14, fields: { unrelatedCalls: u32Within(1, JOB_STEPS_MAX) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({

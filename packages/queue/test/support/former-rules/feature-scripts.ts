@@ -63,6 +63,27 @@ export const FEATURE_SCRIPTS: readonly RuleScript[] = [
     },
   },
   {
+    name: 'an error of its own after a job has collected a failure',
+    version: FEATURES.unrelatedErrors,
+    play(t) {
+      const calls = { kind: 'calls', name: 'all' } as const;
+      t.create('u');
+      t.create('t');
+      t.publish('job');
+      t.receive();
+      const children = { topic: 'u', total: 1, settle: true, largestBytes: 0 };
+      t.record('job', [{ ...calls, children }]);
+      const { token } = t.delivery('job');
+      const messages = [{ contentType: '', body: 'child' }];
+      t.run({ kind: 'add-children', topic: 't', token, step: 'all', to: 'u', from: 0, messages });
+      t.receive(1, { topic: 'u' });
+      t.settle({ action: 'reject', token: t.delivery('child').token }, 'u');
+      const failure = { error: '{}', reason: '', isCaught: false, isUnrelated: true } as const;
+      t.record('job', [{ ...calls, failure }]);
+      t.reject('job');
+    },
+  },
+  {
     name: 'a resumed job whose prefetched lease expires',
     version: FEATURES.prefetchedResumes,
     play(t) {
