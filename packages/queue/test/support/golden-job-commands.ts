@@ -657,6 +657,19 @@ const version26: Row[] = [
   ],
 ];
 
+/** The commands and fields of cluster version 27. Add rows but never change one. */
+const version27: Row[] = [
+  [
+    'record-steps with an unrelated error',
+    `01 29 0000 ${LEASE_HEX} 01000000 02 01000000 61 04 02000000 7b7d 01000000 72 02 00`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'calls', failure: { ...FAILURE, isUnrelated: true } }],
+    },
+  ],
+];
+
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {
   8: version8,
@@ -679,4 +692,5 @@ export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> =
   24: version24,
   25: version25,
   26: version26,
+  27: version27,
 };
