@@ -43,6 +43,13 @@ describe('A slow node', () => {
     expect(timeouts).toEqual(['9000', '17000', '9000']);
   });
 
+  it('gets half of the timeout to count the children in a preview, but not for the change', async () => {
+    await using node = await V1Node.start((_seen, response) => json(response, 200, { id: '1-1' }));
+    await using client = connect(node.url, { timeoutMs: 20_000 });
+    for (const dryRun of [true, false]) await client.topic('t').cancel('1-1', { dryRun });
+    expect(node.seen.map(({ headers }) => headers['rrmq-timeout-ms'])).toEqual(['9000', '1350']);
+  });
+
   it('gets the full timeout for a request that cannot be retried', async () => {
     const token = { id: 'a', name: 'a', scopes: [], createdAt: '2026-03-01T12:00:00.000Z' };
     const body = { ...token, expiresAt: null, expired: false, token: 'rrmq_a_b' };

@@ -242,6 +242,21 @@ describe('a preview', () => {
     expect(await preview('POST', redrive, rerun)).toMatchObject([{ redriven: 0, deleted: 3 }]);
   });
 
+  it('counts the children of every calls step', async () => {
+    await using t = await JobCalls.start();
+    const token = await leaseNew(t);
+    await announce(t, token, { total: 3 });
+    await add(t, token, [0, 2]);
+    const more = { name: 'more', topic: 'mails' };
+    await t.record(token, [
+      { ...CALLS, name: more.name, children: { topic: more.topic, total: 1 } },
+    ]);
+    const messages = [{ body: 0 }];
+    await t.ok('POST', 'topics/orders/steps/children', { ...more, token, from: 0, messages });
+    const { cascade } = await t.ok('DELETE', `${JOB}?dryRun=true`);
+    expect(cascade).toMatchObject([{ topic: 'mails', deleted: 3 }]);
+  });
+
   it('counts the children of a flow that is cancelled after its job has completed', async () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);

@@ -42,6 +42,14 @@ const NODE_SHARE = 0.9;
 /** These requests count the cascade of a whole topic within their timeout, so one attempt gets half of the call's time. */
 const SCANS_TOPIC: ReadonlySet<V1EndpointName> = new Set(['purgeTopic', 'deleteTopic', 'redrive']);
 
+/** The previews of these requests get the same time, because one job can have 100,000 children. */
+const COUNTS_CHILDREN: ReadonlySet<V1EndpointName> = new Set([
+  'cancelMessage',
+  'cancelFlow',
+  'changeMessages',
+  'changeAllTopics',
+]);
+
 /**
  * The longest time for which one request should ask a node to wait. A dead connection looks like a long poll until the
  * response is overdue, so this time plus `answerTimeoutMs` is how long a dead connection can hold up work.
@@ -456,9 +464,11 @@ export class ApiCaller {
     const text = body === undefined ? request.text : encodeOptions(body);
     const { method, path } = routes[name];
     const noRetryMs = Math.min(this.#settings.noRetryTimeoutMs, scope.timeoutMs);
+    const isLongCount =
+      SCANS_TOPIC.has(name) || (query?.['dryRun'] === 'true' && COUNTS_CHILDREN.has(name));
     const defaultMs = hasOneAttempt(name)
       ? noRetryMs
-      : Math.max(answerTimeoutMs, SCANS_TOPIC.has(name) ? noRetryMs / 2 : 0);
+      : Math.max(answerTimeoutMs, isLongCount ? noRetryMs / 2 : 0);
     const responseTimeoutMs = changesCluster(name) ? scope.timeoutMs : defaultMs + waitMs;
     const clientWaitMs = Math.min(V1_TIMEOUT_MS, Math.ceil(responseTimeoutMs * NODE_SHARE));
     return {

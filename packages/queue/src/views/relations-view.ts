@@ -18,7 +18,10 @@ export interface RelationsView {
 export interface RelatedStep extends StepId, Pick<FlowStep, 'topic' | 'topicNumber' | 'sequence'> {
   /** `skipped` is a dead letter that failed only because of a dependency or a child. */
   readonly status: 'live' | 'completed' | 'dead' | 'skipped' | 'removed';
-  /** The position that follows in a walk over the flow, which includes the children of each `calls` step that has open ones. */
+  /**
+   * The position that follows in a walk over the flow, which includes the children of each `calls` step that has open
+   * ones. The position after the last child has no step, and the walk then continues after the `calls` step.
+   */
   readonly nextPosition: number;
   /** Whether the step has ever finished, even if it has been redriven since. */
   readonly hasFinished: boolean;

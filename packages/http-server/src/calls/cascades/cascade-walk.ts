@@ -30,9 +30,9 @@ export const findForgotten = (
 export function* readSteps(queue: QueueView, flow: number): Generator<RelatedStep> {
   for (let position = 0; ;) {
     const step = queue.relations.step({ flow, position });
-    if (step === undefined) return;
-    yield step;
-    position = step.nextPosition;
+    if (step === undefined && !isChildPosition(position)) return;
+    if (step !== undefined) yield step;
+    position = step?.nextPosition ?? toCallPosition(position) + 1;
   }
 }
 

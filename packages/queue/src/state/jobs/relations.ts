@@ -22,7 +22,10 @@ function describeStep(state: QueueState, id: StepId): RelatedStep | undefined {
   return {
     flow: id.flow,
     position: id.position,
-    nextPosition: findNextPosition(state.flows, id, hasOpenChildren(row)),
+    // Reading the step of each child would nearly double the cost of a walk.
+    nextPosition: isChildPosition(id.position)
+      ? id.position + 1
+      : findNextPosition(state.flows, id, hasOpenChildren(row)),
     topic,
     topicNumber,
     sequence,
