@@ -7,14 +7,14 @@ import { Worker } from 'node:worker_threads';
 import { listPnpFlags } from './plug-and-play.ts';
 import { EmbeddedError } from './protocol.ts';
 
+/** Each installed copy of the package has its own spare thread. */
+const SPARE = Symbol.for(`rrmq.spare-thread ${import.meta.url}`);
+
 /**
  * Jest gives each test file its own modules and globals, so a variable would leave a thread behind
  * for each file. All files share the classes of Node.js.
  */
-const shared = Worker as unknown as Record<symbol, Worker | undefined>;
-
-/** Each installed copy of the package has its own spare thread. */
-const SPARE = Symbol.for(`rrmq.spare-thread ${import.meta.url}`);
+const shared: typeof Worker & { [SPARE]?: Worker | undefined } = Worker;
 
 /** A spare thread ends at the first of these events. It sends a message when it has waited too long. */
 const ENDINGS = ['message', 'error', 'exit'];
