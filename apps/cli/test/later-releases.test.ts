@@ -46,3 +46,15 @@ it.each([
   expect(await run(['apply', '-f', '-'], before.out)).toMatchObject({ code: 0 });
   expect(await real.run(['export'])).toMatchObject({ code: 0, out: before.out });
 });
+
+it('export reads the messages of schedules from their list', async () => {
+  using proxy = await startLaterRelease('no such field');
+  const { intercept } = proxy;
+  const paths: string[] = [];
+  proxy.intercept = async (exchange) => {
+    paths.push(exchange.path);
+    await intercept?.(exchange);
+  };
+  expect((await real.run(['export', '--url', proxy.url])).out).toContain('body: 1');
+  expect(paths.filter((path) => path.startsWith('/v1/schedules'))).toHaveLength(1);
+});
