@@ -335,7 +335,7 @@ export const messageEndpoints = {
     title: 'List messages',
     summary: 'Lists or searches messages without leasing or changing them.',
     notes:
-      'Use `state=dead` to list the dead-letter queue, and `state=completed` to list the history of a topic that has `retention`. A page can be short or even empty, so keep paging until `nextCursor` is `null`. Each request scans the topic for at most half a second. The keys of completed messages are indexed. `since` and `until` shorten the scan, except that `since` does not shorten a scan of dead letters.',
+      'Use `state=dead` to list the dead-letter queue, and `state=completed` to list the history of a topic that has `retention`. A page can be short or even empty, so keep paging until `nextCursor` is `null`. Each request scans the topic for at most half a second. The keys of ready and completed messages are indexed. `since` and `until` shorten the scan, except that `since` does not shorten a scan of dead letters.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: [
