@@ -73,6 +73,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/lifecycle/retry.ts',
+        within: 'retryCrashed',
         find: 'withEvent(lease.history, event, 0)',
         replace: 'withEvent(lease.history, event, 1)',
       },
