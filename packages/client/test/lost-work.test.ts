@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
@@ -22,7 +23,9 @@ interface Given {
   readonly crashes?: number;
   readonly expiredLeases?: number;
   readonly maxCrashes?: number;
-  readonly dedupUntil?: 'started';
+  readonly dedupUntil?: 'started' | 'finished';
+  readonly expiresAt?: string;
+  readonly hasSteps?: true;
 }
 
 /** Starts a node that delivers these messages once, rejects acks if `isOver` is set, and records settlements in order. */
@@ -157,6 +160,13 @@ describe('a job with maxCrashes', () => {
     ['has its own limit of 2', { maxCrashes: 2 }, counting, true],
     ['has a limit of 1', {}, { ...counting, maxCrashes: 1 }, true],
     ['frees its dedup ID when it starts', { dedupUntil: 'started' }, counting, true],
+    ['is unique', { dedupUntil: 'finished' }, counting, false],
+    [
+      'is unique and has a TTL',
+      { dedupUntil: 'finished', expiresAt: '2100-01-01' },
+      counting,
+      true,
+    ],
     ['is in a cluster that holds an older version', {}, { maxCrashes: 3 }, true],
   ])('that %s is announced only if it must be', async (_title, given, topic, isAnnounced) => {
     const { node, settled } = await nodeWith([given], false, topic);
@@ -166,6 +176,48 @@ describe('a job with maxCrashes', () => {
     client.topic('t').consume(() => before.push([...settled]), options);
     await until(() => before.length === 1);
     expect(before).toEqual([isAnnounced ? ['extend 0'] : []]);
+  });
+
+  it('does not start before the outcome of an announced job has been sent', async () => {
+    const { node, settled } = await nodeWith([{ maxCrashes: 1 }, {}, {}], false, counting);
+    await using only = node;
+    await using client = connect([only.url]);
+    const before: string[][] = [];
+    client.topic('t').consume(() => before.push([...settled]), options);
+    await until(() => before.length === 3);
+    expect(before[1]).toContain('ack 0');
+    expect(settled).not.toContain('extend 2');
+  });
+
+  it('is a suspect after two expiries if its steps may have reset its crashes', async () => {
+    const durable = { deliveries: 3, crashes: 1, expiredLeases: 2, hasSteps: true } as const;
+    const { node } = await nodeWith([durable, durable], false, counting);
+    await using only = node;
+    await using client = connect([only.url]);
+    const events: string[] = [];
+    const handler = async (): Promise<void> => {
+      events.push('start');
+      await delay(50);
+      events.push('end');
+    };
+    client.topic('t').consume(handler, { ...options, concurrency: 2 });
+    await until(() => events.length === 4);
+    expect(events).toEqual(['start', 'end', 'start', 'end']);
+  });
+
+  it('is marked as started if its limit was lowered to 1 after an expired prefetch', async () => {
+    const lowered = { deliveries: 2, crashes: 1, expiredLeases: 1, maxCrashes: 1 };
+    const { node, settled } = await nodeWith([lowered, {}], false, counting);
+    await using only = node;
+    await using client = connect([only.url]);
+    let started = 0;
+    const handler = async (): Promise<void> => {
+      started += 1;
+      await until(() => started === 2);
+    };
+    client.topic('t').consume(handler, { ...options, concurrency: 2 });
+    await until(() => started === 2);
+    expect(settled).toContain('extend 0');
   });
 
   it('is no suspect if only an unreported crash has counted', async () => {

@@ -93,6 +93,8 @@ export class Prefetcher<Body> {
   readonly closed: Promise<void>;
   /** Number of batches whose start is being announced. */
   #announcing = 0;
+  /** Whether the latest announced job needed that. The next start then waits too, so that a crash cannot lose its outcome. */
+  #followsAnnounced = false;
   /** Number of releases that must take effect before the next receive request. */
   #releasing = 0;
   /** The receive requests in flight, each with a promise for its completion. */
@@ -236,7 +238,8 @@ export class Prefetcher<Body> {
   begin(records: Batch<Body>): Promise<JobRecord<Body>[]> | undefined {
     let announced: JobRecord<Body>[] | undefined;
     for (const record of records) {
-      if (needsAnnouncement(record)) (announced ??= []).push(record);
+      const mustWait = this.#followsAnnounced && record.countsUnreportedCrash;
+      if (mustWait || needsAnnouncement(record)) (announced ??= []).push(record);
       else {
         this.leases.extender.begin(record);
         record.start(this.nowMs);
@@ -253,6 +256,7 @@ export class Prefetcher<Body> {
     this.#announcing++;
     await Promise.all(announced.map((record) => this.#announceJob(record)));
     this.#announcing--;
+    this.#followsAnnounced = announced.some(needsAnnouncement);
     if (!this.isOpen) for (const record of records) this.leases.release(record);
     const starting = records.filter(isLeased);
     if (starting.length === 0) this.#collector?.continueWait();
@@ -680,14 +684,18 @@ export class Prefetcher<Body> {
   }
 }
 
-/** Returns whether a crash that must be counted needs a report of the job's start, or whether the start frees its `dedupId`. */
+/** Returns whether a crash that must be counted needs a report of the job's start, or whether its `dedupId` depends on it. */
 function needsAnnouncement(record: JobRecord): boolean {
   const { deliveries, failures, crashes, dedupUntil } = record.job;
   const isLastAttempt = record.isLastAttempt();
   // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
   if (isLastAttempt === undefined) return false;
   if (dedupUntil === 'started') return true;
-  if (record.crashLimit !== undefined) return crashes > 0 || !record.countsUnreportedCrash;
+  if (record.crashLimit !== undefined) {
+    // A unique job holds its ID beyond its TTL only if the cluster knows that it is running.
+    const mayLoseId = dedupUntil !== undefined && record.expiresAt !== undefined;
+    return crashes > 0 || mayLoseId || !record.countsUnreportedCrash;
+  }
   const unexplained = deliveries - 1 - failures;
   return unexplained >= UNEXPLAINED_MAX || isLastAttempt;
 }

@@ -179,13 +179,15 @@ function diesOfCrash(record: JobRecord): boolean {
 }
 
 /** Returns whether anything has counted toward the limit that a crash of the job counts toward. */
-const hasFailed = (record: JobRecord): boolean =>
-  (record.crashLimit === undefined ? record.job.failures : record.job.crashes) > 0;
+function hasFailed({ crashLimit, job }: JobRecord): boolean {
+  // With a limit of 1, a crash is left from a higher limit, and must not earn the job a second run.
+  return crashLimit === undefined ? job.failures > 0 : crashLimit > 1 && job.crashes > 0;
+}
 
 function isSuspect(record: JobRecord): boolean {
   if (record.expiredLeases < 2) return false;
-  // The first crash may have hit the job in the buffer, and any later start was announced.
-  if (record.countsUnreportedCrash) return record.job.crashes > 1;
+  // The first crash may have hit the job in the buffer. A durable job may never reach two, because steps reset the count.
+  if (record.countsUnreportedCrash && !record.hasSteps) return record.job.crashes > 1;
   // If every start of a job is announced and none has failed, the job was only prefetched when its leases expired.
   const isAnnounced = record.crashLimit !== undefined || diesOfCrash(record);
   return !isAnnounced || hasFailed(record);
