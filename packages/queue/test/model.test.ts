@@ -93,7 +93,10 @@ async function compare(
   events: readonly Event[],
   isPaused = false,
 ): Promise<void> {
-  const life = await Life.begin(steps.length % 2 === 0 ? { keyCacheBytes: 0 } : {});
+  const life = await Life.begin({
+    ...(steps.length % 2 === 0 && { keyCacheBytes: 0 }),
+    ...(steps.length % 3 === 0 && { dedupPagesMax: 1 }),
+  });
   const [model, follower] = [new ReferenceModel(), new StepFollower()];
   const [ofMachine, ofModel] = [newMemory(), newMemory()];
   for (const [i, step] of steps.entries()) {
@@ -186,6 +189,7 @@ describe('the machine', () => {
         withSmallBudget(someTenantSteps),
       ),
     ],
+    ['any history with paged dedup IDs', someSteps.map((steps) => [RAISE, ...steps])],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

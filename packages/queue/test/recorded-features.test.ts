@@ -11,6 +11,7 @@ const EXCEPTIONS: Readonly<Partial<Record<Feature, string>>> = {
   base: 'Every cluster has it.',
   recordedVersion: 'Its rule stops the node at an unknown command, so no log can continue.',
   packedDedupIds: 'It selects the layout of local rows, which a snapshot unpacks.',
+  pagedDedupIds: 'It selects the layout of local rows, which a snapshot unpacks.',
   midnightCron: 'Only the leader evaluates cron expressions.',
   cronSeconds: 'Only the leader evaluates cron expressions.',
   awsApi: 'It adds HTTP APIs, and no rule of the state machine.',

@@ -20,8 +20,36 @@ export const DEDUP_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/snapshot/unpacked-dedup.ts',
-        find: 'let timer = timers.next().value;',
-        replace: 'let timer: StoreEntry | undefined;',
+        find: 'yield* timerRowsOf(view);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'dedup-pages-not-flushed',
+    what: 'a restart forgets the paged dedup IDs',
+    patches: [{ file: DEDUP, find: 'this.paged.beginFlush();', replace: '' }],
+  },
+  {
+    name: 'dedup-pages-not-indexed',
+    what: 'a node starts with an empty index of the paged dedup IDs',
+    families: ['processes'],
+    patches: [
+      {
+        file: 'queue/src/state/persistence/loading.ts',
+        find: 'key.number, hashes)',
+        replace: 'key.number, [])',
+      },
+    ],
+  },
+  {
+    name: 'dedup-pages-not-in-snapshot',
+    what: 'a snapshot omits the paged dedup IDs',
+    patches: [
+      {
+        file: 'queue/src/snapshot/sorted-dedup-ids.ts',
+        find: 'yield first;',
+        replace: '',
       },
     ],
   },

@@ -118,8 +118,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* unpackedDedupRows(view, rows);',
-        replace: `for (const row of unpackedDedupRows(view, rows)) {
+        find: 'yield* unpackedDedupRows(view, rows, slots);',
+        replace: `for (const row of unpackedDedupRows(view, rows, slots)) {
+          if (row === undefined) continue;
           const key = Buffer.from(row.key, 'latin1');
           const isDue = key[0] === RowKind.due;
           if (!isDue || slots.has(parseKey(key).slot)) yield row;
@@ -145,9 +146,9 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     patches: [
       {
         file: SNAPSHOT,
-        find: 'yield* unpackedDedupRows(view, rows);',
+        find: 'yield* unpackedDedupRows(view, rows, slots);',
         replace:
-          'for (const row of unpackedDedupRows(view, rows)) if (Buffer.from(row.key, "latin1")[0] !== RowKind.dedup) yield row;',
+          'for (const row of unpackedDedupRows(view, rows, slots)) if (row && Buffer.from(row.key, "latin1")[0] !== RowKind.dedup) yield row;',
       },
     ],
   },

@@ -43,6 +43,7 @@ function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic)
   endSubscriptions(state, topic);
   state.dirty.forget(topic);
   state.producers.forgetSlot(slot);
+  state.dedup.paged.forgetSlot(slot);
   state.retentionTimers.delete(slot);
   state.deadTimers.delete(slot);
   abandonSlot(state, slot);

@@ -131,6 +131,8 @@ class RecordRestorer {
         throw new StoreCorrupt('the backup contains a deleted topic or an unfinished restore');
       case 'dedupMessages':
       case 'dedupTimers':
+      case 'dedupPage':
+      case 'dedupHashes':
         throw new StoreCorrupt('the backup contains packed dedup IDs');
       case 'due':
       case 'dueByClock':

@@ -17,7 +17,7 @@ import {
 } from '../state/persistence/meta-record.ts';
 import { readRecord } from '../state/persistence/records.ts';
 import {
-  END_KEY,
+  DedupKind,
   KeyKind,
   META_KEY,
   RESTORE_KEY,
@@ -146,12 +146,16 @@ function* entriesOf(view: StoreReader): Generator<SnapshotRecord | undefined> {
   const isPacked = has(version, 'packedKeys') && view.get(RESTORE_KEY) === undefined;
   yield* isPacked ? unpackedKeyRows(view, slots) : withoutLeftovers(view, [keys, dead], slots);
   const rows = withoutLeftovers(view, [dead, Buffer.of(RowKind.deletedTopic)], slots);
-  yield* unpackedDedupRows(view, rows);
+  yield* unpackedDedupRows(view, rows, slots);
   const [keyRates, schedules] = [Buffer.of(RowKind.keyRate), Buffer.of(RowKind.schedule)];
   yield* entriesIn(view, Buffer.of(RowKind.clientToken), keyRates);
   yield* withoutLeftovers(view, [keyRates, schedules], slots);
   yield* entriesIn(view, schedules, Buffer.of(RowKind.schedule + 1));
-  yield* withoutLeftovers(view, [Buffer.of(RowKind.attempt), END_KEY], slots);
+  yield* withoutLeftovers(
+    view,
+    [Buffer.of(RowKind.attempt), Buffer.of(DedupKind.dedupPage)],
+    slots,
+  );
 }
 
 /**

@@ -6,24 +6,40 @@ import { type DueRow, dueSuffixOf } from '../state/timers.ts';
 import { DedupKind, RowKind, u8Text } from '../store/keys.ts';
 import type { SnapshotRecord } from '../store/snapshot-format.ts';
 import { type Row, type StoreEntry, type StoreReader, entriesIn } from '../store/store-map.ts';
+import { type SortedId, sortPagedIds } from './sorted-dedup-ids.ts';
 
 /**
- * Yields `entries`, which must span the `dedup` and `due` rows, as if no dedup ID were packed. Each ID gets the flag for
- * its message and its own timer row.
+ * Yields `entries`, which must span the `dedup` and `due` rows, as if no dedup ID were packed. Each ID gets
+ * its own row with the flag for its message, and its own timer row. `undefined` stands for work that has produced no row.
  */
 export function* unpackedDedupRows(
   view: StoreReader,
   entries: Iterable<StoreEntry>,
-): Generator<SnapshotRecord> {
+  slots: ReadonlySet<number>,
+): Generator<SnapshotRecord | undefined> {
   const bitmaps = new StoredBitmaps(view);
-  const timers = timerRowsOf(view);
-  let timer = timers.next().value;
+  const ids = yield* sortPagedIds(view, slots);
+  const rows = deriveRows(view, ids, bitmaps);
+  let row = rows.next().value;
   for (const entry of entries) {
     const name = entry.key.toString('latin1');
-    for (; timer !== undefined && timer.key < name; timer = timers.next().value) yield timer;
+    for (; row !== undefined && row.key < name; row = rows.next().value) yield row;
     yield entry.key[0] === RowKind.dedup ? withFlag(entry, name, bitmaps) : entry;
   }
-  for (; timer !== undefined; timer = timers.next().value) yield timer;
+  for (; row !== undefined; row = rows.next().value) yield row;
+}
+
+/** Yields the rows of the paged IDs and of the packed timer entries, in key order. */
+function* deriveRows(
+  view: StoreReader,
+  ids: Iterable<SortedId>,
+  bitmaps: StoredBitmaps,
+): Generator<Row, undefined> {
+  for (const { key, slot, sequence, until } of ids) {
+    const hasMessage = bitmaps.of(slot, sequence).has(sequence);
+    yield { key, value: encodeDedupRecord({ sequence, until, hasMessage }) };
+  }
+  yield* timerRowsOf(view);
 }
 
 function withFlag(entry: StoreEntry, name: string, bitmaps: StoredBitmaps): SnapshotRecord {

@@ -39,7 +39,12 @@ export const RowKind = {
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
 
 /** The kinds of the rows that packed dedup IDs share. Snapshots and backups never contain these rows. */
-export const DedupKind = { dedupMessages: 24, dedupTimers: 25 } as const;
+export const DedupKind = {
+  dedupMessages: 24,
+  dedupTimers: 25,
+  dedupPage: 34,
+  dedupHashes: 35,
+} as const;
 
 export const KIND_NUMBERS = { ...KeyKind, ...RowKind, ...DedupKind };
 export type KindName = keyof typeof KIND_NUMBERS;
@@ -78,6 +83,8 @@ const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'k
   schedule: ['name'],
   dedupMessages: ['slot', 'number'], // `number` is the bitmap number
   dedupTimers: ['number', 'slot', 'sequence', 'part'], // as in `due`, for the first entry of the page
+  dedupPage: ['slot', 'number'], // `number` is the page number
+  dedupHashes: ['slot', 'number'], // as in `dedupPage`
   attempt: ['slot', 'sequence'],
   completed: ['slot', 'number'], // `number` is the page number
   completedIndex: ['slot', 'number'], // `number` is the block number
@@ -116,6 +123,8 @@ export const TOPIC_KINDS: readonly number[] = [
   RowKind.keyRate,
   DedupKind.dedupMessages,
   ...Object.values(RowKind).filter((kind) => kind >= RowKind.attempt),
+  DedupKind.dedupPage,
+  DedupKind.dedupHashes,
 ];
 
 const NAME_BYTES_MAX = Math.max(KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX);
@@ -159,7 +168,7 @@ export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 /** A key that sorts before all state keys. */
 export const FIRST_KEY = Buffer.from([0]);
 /** A key that sorts after all state keys. */
-export const END_KEY = Buffer.from([RowKind.deadOrder + 1]);
+export const END_KEY = Buffer.from([DedupKind.dedupHashes + 1]);
 
 /** Returns the key that consists of only a kind and a slot. It sorts before all other keys with that kind and slot. */
 export function slotKey(kind: number, slot: number): Buffer {

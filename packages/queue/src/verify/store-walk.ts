@@ -73,8 +73,8 @@ const SLICE_ITEMS = 1000;
 const TIMERS_PORTION = { entries: 250, bytes: 8192 };
 
 /**
- * Verifies an entire store, which must not be written concurrently. Memory use grows with the number of topics and
- * producers, but not with the number of messages.
+ * Verifies an entire store, which must not be written concurrently. Memory use grows with the number of topics,
+ * producers and paged dedup IDs, but not with the number of messages.
  *
  * The walk decodes every value, compares counters with contents, and cross-checks data that is stored twice:
  *
@@ -203,6 +203,9 @@ class StoreWalk {
         return this.#countLeftover();
       case 'dedupTimers':
         return this.#takeDedupTimers(record);
+      case 'dedupPage':
+      case 'dedupHashes':
+        return this.#takePagedIds(record);
       default:
         return this.#takeContent(record);
     }
@@ -337,6 +340,19 @@ class StoreWalk {
       const { at: number, sequence } = timer.item;
       this.#takeContent({ kind: 'due', key: { ...key, number, sequence }, value: timer });
       if (this.#topics.has(key.slot)) this.#dedup.takeTimer(timer);
+    }
+  }
+
+  #takePagedIds({ kind, key, value }: StoreRecord<'dedupPage' | 'dedupHashes'>): void {
+    const { slot } = key;
+    if (!this.#topics.has(slot)) {
+      ensure(this.#isLeftover(slot), `a page of dedup IDs in slot ${slot} belongs to no topic`);
+      return this.#countLeftover();
+    }
+    if (kind === 'dedupHashes') return this.#dedup.takeHashes(key, value);
+    for (const { id, record } of value) {
+      this.#dedup.takePaged(key, id);
+      this.#takeContent({ kind: 'dedup', key: { ...key, name: id }, value: record });
     }
   }
 

@@ -1,5 +1,5 @@
 import { type Message, reservedIdOf } from '../message/message.ts';
-import { type DedupRecord, dedupKeyOf } from '../state/dedup/dedup.ts';
+import type { DedupRecord } from '../state/dedup/dedup.ts';
 import { BLOCK_SEQUENCES } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
 import type { TrackedJob } from '../state/keys/key-holds.ts';
@@ -19,6 +19,7 @@ import {
   findRecordProblem,
   findTopicProblem,
 } from './rules.ts';
+import { findOwnRecord } from './walked-dedup.ts';
 
 /** The kinds of data that are stored in two places and must match. These names appear in error messages. */
 type Relation =
@@ -226,9 +227,7 @@ export class WalkedTopic {
 
   /** Returns whether the dedup ID of a message was freed or passed to a successor, which leaves the ID's timer entry behind. */
   #isFreed(id: string, sequence: number): boolean {
-    const key = Buffer.from(dedupKeyOf(this.record.slot, id), 'latin1');
-    const value = this.#reader.get(key);
-    return value === undefined || readRecord({ key, value }, 'dedup').value.sequence !== sequence;
+    return findOwnRecord(this.#reader, this.record.slot, id, sequence) === undefined;
   }
 
   #takeKey(name: string, record: KeyRow): void {

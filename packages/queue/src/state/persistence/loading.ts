@@ -32,8 +32,8 @@ interface LoadSource extends StateOptions {
 }
 
 /**
- * Loads the state from a store. Topics, leases and the IDs of producers are read into memory,
- * while messages stay in the store. Rejects with `StoreCorrupt` if the store is inconsistent.
+ * Loads the state from a store. Topics, leases, the IDs of producers and the hashes of paged dedup IDs are
+ * read into memory, while messages stay in the store. Rejects with `StoreCorrupt` if the store is inconsistent.
  */
 export async function loadState(source: LoadSource): Promise<QueueState> {
   const { store } = source;
@@ -67,6 +67,9 @@ export async function loadState(source: LoadSource): Promise<QueueState> {
   await loadTokens(state, source, meta.access);
   await loadSchedules(state, source, meta.schedules);
   await loadResultSizes(state, source);
+  await eachLive(state, source, 'dedupHashes', ({ key, value: hashes }) =>
+    state.dedup.paged.load(key.slot, key.number, hashes),
+  );
   await eachLive(state, source, 'producer', (record) => state.producers.load(record.value));
   // During a restore, producers are validated only when the restore finishes.
   if (state.restore === undefined) await sortProducers(state, source);

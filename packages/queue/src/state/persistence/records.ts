@@ -8,6 +8,7 @@ import { StoreCorrupt, type StoreEntry, ensure } from '../../store/store-map.ts'
 import type { ClientToken } from '../../views/queue-view.ts';
 import { TOKEN_ROW, TokenPart, isTokenId } from '../client-tokens.ts';
 import { Bitmap } from '../dedup/dedup-messages.ts';
+import { readDedupPage, readHashes } from '../dedup/dedup-page.ts';
 import { type TimerPage, readTimerPage } from '../dedup/dedup-timers.ts';
 import { readDedupRecord } from '../dedup/dedup.ts';
 import { decodeProducer } from '../dedup/producers.ts';
@@ -54,6 +55,8 @@ const VALUES = {
   schedule: row(readSchedule),
   dedupMessages: row((reader) => Bitmap.read(reader)),
   dedupTimers: row(readDedupTimers),
+  dedupPage: row((reader, { number }) => readDedupPage(reader, number)),
+  dedupHashes: row(readHashes),
   attempt: row((reader) => ATTEMPT.read(reader)),
   completed: row((reader, { number }) => readCompletedPage(reader, number)),
   completedIndex: row(readIndexBlock),
@@ -88,6 +91,8 @@ export type ContentRecord = StoreRecord<
     | 'schedule'
     | 'dedupMessages'
     | 'dedupTimers'
+    | 'dedupPage'
+    | 'dedupHashes'
     | 'flow'
     | 'flowStep'
     | 'flowTask'
