@@ -56,6 +56,8 @@ def start(urls: str, topic: str, **options: Any) -> list[rrmq.Worker]:
             act.job.publish(act, "followed")
         elif action == "stray":
             act.job.publish("missing", 1)
+        elif action == "block":
+            act.job.publish(f"{topic}-full", 1)
         elif action == "emit":
             act.job.emit(1)
         return "x" * 900_000 if action == "large" else action

@@ -55,6 +55,16 @@ def test_the_supervisor_settles_the_finished_jobs_and_releases_the_prefetched_on
     assert read(command, "reports") == []
 
 
+def test_the_crash_counts_for_a_finished_job_whose_follow_up_is_blocked(command: Command) -> None:
+    full = f"topics/{command.topic.name}-full"
+    command.cluster.api("PUT", full, limits={"maxMessages": 1})
+    command.cluster.api("POST", f"{full}/messages", body=0)
+    blocked, _, prefetched = enqueue(command, "block", "crash", "return")
+    command.start("crash_app:start")
+    command.wait_for(prefetched, "completed")
+    assert command.wait_for(blocked, "leased")["deliveries"] == 1
+
+
 @pytest.mark.parametrize(
     ("function", "actions"),
     [("start", ["emit"]), ("start", ["large"] * 5), ("start_with_context", ["return"])],

@@ -76,14 +76,13 @@ class JobTracker:
         self._read(LEASED | RUNNING | OVERDUE)
 
     async def settle_finished(self, seconds: float) -> None:
-        """Sends the outcomes that an ended child has left unconfirmed, and forgets their jobs."""
+        """Sends the outcomes that an ended child has left unconfirmed, and forgets the settled jobs."""
         finished: dict[int, list[Entry]] = {}
         for job in (each for each in self._jobs if each.has(FINISHED)):
             finished.setdefault(job.worker, []).append(job)
-        self._jobs = [each for each in self._jobs if not each.has(FINISHED)]
-        await asyncio.gather(
-            *(self.workers[key].send_outcomes(jobs, seconds) for key, jobs in finished.items())
-        )
+        requests = (self.workers[key].send_outcomes(jobs, seconds) for key, jobs in finished.items())
+        settled = {job for jobs in await asyncio.gather(*requests) for job in jobs}
+        self._jobs = [each for each in self._jobs if each not in settled]
 
     def describe(self, job: Entry) -> str:
         return describe_job(job.id, job.name, self.workers[job.worker].topic)

@@ -53,18 +53,24 @@ class WorkerClient:
             await transport.close()
         return True
 
-    async def send_outcomes(self, jobs: list[Entry], seconds: float) -> None:
-        """Settles finished jobs as the child would have. The cluster counts a repeated settlement once."""
+    async def send_outcomes(self, jobs: list[Entry], seconds: float) -> list[Entry]:
+        """Settles finished jobs as the child would have, and returns those whose leases have ended.
+
+        The cluster counts a repeated settlement once.
+        """
+        settlements = {job: _to_settlement(job) for job in jobs}
         transport = self._connect(seconds)
         settler = Settler(transport, self.topic, _ignore, _ignore, dict, _ignore)
-        settler.unsent.extend(map(_to_settlement, jobs))
-        settler.close()
+        settler.unsent.extend(settlements.values())
+        # A release would repeat a job without counting the crash, even with `max_crashes=1`.
+        settler.close(releases_blocked=False)
         try:
             await asyncio.wait_for(settler.run(), seconds)
         except asyncio.TimeoutError:
             log.error("The supervisor cannot settle finished jobs in %r, so they may run again.", self.topic)
         finally:
             await transport.close()
+        return [job for job, each in settlements.items() if each.delivery.ended_as]
 
     def _connect(self, timeout: float) -> Transport:
         context = None

@@ -75,6 +75,7 @@ class Settler:
         # The time of each blocked ack's next attempt, or `None` while an attempt is under way.
         self._blocked: dict[Settlement, float | None] = {}
         self._is_closing = False
+        self._releases_blocked = True
 
     @property
     def is_full(self) -> bool:
@@ -84,9 +85,9 @@ class Settler:
     def is_busy(self) -> bool:
         return bool(self._sending or self._lent or self.unsent)
 
-    def close(self) -> None:
+    def close(self, *, releases_blocked: bool = True) -> None:
         """Makes `run` return after it has tried each settlement one last time."""
-        self._is_closing = True
+        self._is_closing, self._releases_blocked = True, releases_blocked
         self.wake.set()
 
     async def run(self) -> None:
@@ -232,7 +233,8 @@ class Settler:
             is_final = code == "duplicate-of-dead-letter"
             self.unsent.append(fail_attempt(delivery, self._topic, RuntimeError(reason), is_final=is_final))
         elif self._is_closing:
-            self.unsent.append(Settlement(delivery, "release"))
+            if self._releases_blocked:
+                self.unsent.append(Settlement(delivery, "release"))
         else:
             # The job keeps its lease, because running the handler again would repeat its side effects.
             settlement.pause = min(settlement.pause * 2 or 0.05, 2)
