@@ -1,11 +1,15 @@
 """What a crash repeats, although a worker does not report the first start of a task."""
 
+import asyncio
 import os
 import random
 import signal
+import threading
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import pytest
 from cluster import Cluster, until
@@ -14,6 +18,9 @@ from test_command import Command
 import rrmq
 from rrmq._command.ring import Ring
 from rrmq._consuming.leases import Leases
+from rrmq._consuming.prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
+from rrmq._consuming.slots import Slots
+from rrmq._transport.transport import Transport
 
 
 @pytest.fixture
@@ -102,6 +109,46 @@ def test_the_first_start_is_reported_only_under_a_limit_below_three(
     with topic.start(lambda _: None):
         topic.publish_and_wait(1, max_failures=1, max_crashes=limit)
     assert len(announced) == reports
+
+
+def test_a_job_that_is_canceled_in_the_buffer_of_a_frozen_process_does_not_start(
+    topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # A frozen process cannot release its prefetched jobs.
+    monkeypatch.setattr(Slots, "shed", lambda *_: [])
+    monkeypatch.setattr(PrefetchSize, "estimate", lambda *_: 10)
+    ids = [each.id for each in topic.publish_many(["slow", "canceled", "last"], max_crashes=3)]
+    started: list[str] = []
+
+    def handle(job: rrmq.Job[str]) -> None:
+        started.append(job.body)
+        if job.body == "slow":
+            topic.cancel(ids[1])
+            time.sleep(WAITING_SECONDS_MAX)
+
+    with topic.start(handle):
+        topic.wait_for(ids[2])
+    assert started == ["slow", "last"]
+
+
+def test_a_job_whose_lease_expires_before_its_response_is_read_does_not_start(
+    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    id = topic.publish(1, max_crashes=3).id
+    attempt, has_frozen = Transport._attempt, threading.Event()
+    crashes: list[int] = []
+
+    async def read_late(*arguments: Any) -> Any:
+        response = await attempt(*arguments)
+        if b'"token"' in response.content and not has_frozen.is_set():
+            has_frozen.set()
+            await asyncio.to_thread(cluster.wait_for_state, topic.name, id, "ready")
+        return response
+
+    monkeypatch.setattr(Transport, "_attempt", read_late)
+    with topic.start(lambda job: crashes.append(job.crashes), lease=2):
+        topic.wait_for(id)
+    assert crashes == [1]
 
 
 def test_the_values_in_a_ring_never_overlap() -> None:

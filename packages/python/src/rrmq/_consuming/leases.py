@@ -73,7 +73,7 @@ class Leases:
     def needs_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
         is_stale = delivery.started_at - delivery.confirmed_at > self.seconds / 2
-        if delivery.awaits_turn or delivery.is_revocable or is_stale:
+        if delivery.awaits_turn or delivery.is_revocable or delivery.is_extension_due or is_stale:
             return True
         if delivery.counts_unreported_crash and not delivery.has_failed:
             return False

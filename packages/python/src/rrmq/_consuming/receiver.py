@@ -20,6 +20,7 @@ from .._messages.delivery import BYTES_CODING, Delivery, parse_received
 from .._platform.http import OnInterim
 from .._transport.transport import SILENCE_SECONDS, Transport, is_outage, topic_path
 from .leases import Leases
+from .prefetch_size import WAITING_SECONDS_MAX
 from .settler import Settler, encode_list, expand_results
 from .slots import Slots
 
@@ -62,10 +63,17 @@ class _Poll:
     is_withdrawn: bool = False
     # Whether the request's task is in `await_unless_withdrawn`.
     is_cancelable: bool = False
+    # When the worker last read from the node, and the longest time without that, in seconds.
+    read_at: float = field(default_factory=monotonic)
+    longest_silence: float = 0
 
     @property
     def may_wait(self) -> bool:
         return self.wait > 0 or self.may_hold
+
+    def note_read(self) -> None:
+        previous, self.read_at = self.read_at, monotonic()
+        self.longest_silence = max(self.longest_silence, self.read_at - previous)
 
     async def await_unless_withdrawn(self, work: Awaitable[T]) -> T:
         """Raises `_Unwanted` if `Receiver.withdraw` cancels the work."""
@@ -266,6 +274,7 @@ class Receiver:
             body = with_field(body, b"settle", b'{"ack":%b}' % encode_list(poll.acks))
 
         def on_interim(headers: Mapping[str, str]) -> bool:
+            poll.note_read()
             self._gets_interims, self._is_outage_logged = True, False
             if settled := headers.get("Rrmq-Settled"):
                 self._return_acks(poll, expand_results({"settled": json.loads(settled)}))
@@ -310,6 +319,11 @@ class Receiver:
                 share.end_turn(is_topic_empty=is_topic_empty)
 
     def _deliver(self, poll: _Poll, deliveries: list[Delivery]) -> None:
+        poll.note_read()
+        if poll.longest_silence > min(HOLD_SECONDS + WAITING_SECONDS_MAX, self._leases.seconds):
+            # The response may have gone unread while a handler held the GIL, so the leases may have ended.
+            for each in deliveries:
+                each.is_extension_due = True
         if not deliveries or poll.released_id in (None, deliveries[0].id):
             return self._on_received(deliveries)
         self.releasing.update(deliveries)
