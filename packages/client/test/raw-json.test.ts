@@ -16,6 +16,10 @@ describe('The rawJson option', () => {
     expect(parsed).toEqual(response);
   });
 
+  it.each(['{"a":1,', '{"a":1,}', '{"result":'])('leaves the invalid event %s as it is', (data) => {
+    expect(quoteEventValues('watchJob', data)).toBe(data);
+  });
+
   it('returns JSON bodies as source text and binary bodies as bytes', async () => {
     const token = 'A'.repeat(38);
     const messages = [

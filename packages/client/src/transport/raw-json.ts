@@ -54,9 +54,9 @@ export async function exchangeRawJson(
   return { ...reply, body: quoteValues(reply.body, paths) };
 }
 
-/** Implements the `rawJson` option for one event of a stream. */
+/** Implements the `rawJson` option for one event of a stream. Invalid JSON is left for the caller to report. */
 export const quoteEventValues = (name: RawRequest['name'], json: string): string =>
-  quoteValues(json, BODY_PATHS[name] ?? []);
+  parseJson(json) === undefined ? json : quoteValues(json, BODY_PATHS[name] ?? []);
 
 /** The paths as a tree. A node without children stands for a value to quote. */
 type Tree = Map<string, Tree>;
