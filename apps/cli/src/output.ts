@@ -131,7 +131,7 @@ export class Output {
     text: (row: Row) => string,
     toRecord: (row: Row) => unknown = (row) => row,
   ): RecordList<Row> {
-    let isEmpty = true;
+    let count = 0;
     const encode = (row: Row, isFirst: boolean): string => {
       if (this.#format === 'json')
         return `${isFirst ? '[\n' : ',\n'}  ${this.#json(toRecord(row))}`;
@@ -139,20 +139,19 @@ export class Output {
     };
     return {
       add: async (row) => {
-        await this.text(encode(row, isEmpty));
-        isEmpty = false;
+        await this.text(encode(row, count === 0));
+        count += 1;
       },
       addAll: async (rows, onWritten) => {
-        const wasEmpty = isEmpty;
-        const texts = rows.map((row, index) => encode(row, wasEmpty && index === 0));
-        for (const group of groupWrites(texts)) {
+        const texts = rows.map((row, index) => encode(row, count + index === 0));
+        for (const group of groupWrites(texts, Math.floor(count * WRITE_SHARE_MAX))) {
           await this.text(group.join(''));
-          isEmpty = false;
+          count += group.length;
           if (onWritten?.(group.length) === 'stop') return;
         }
       },
       end: async () => {
-        if (this.#format === 'json') await this.#line(isEmpty ? '[]' : '\n]');
+        if (this.#format === 'json') await this.#line(count === 0 ? '[]' : '\n]');
       },
     };
   }
@@ -198,13 +197,20 @@ const formatPlainLine = <Row>(row: Row, columns: readonly Column<Row>[]): string
  */
 const ATOMIC_WRITE_BYTES = process.platform === 'linux' ? 4096 : 512;
 
-/** Groups texts into atomic writes. A text that is too long for one has its own group. */
-function* groupWrites(texts: readonly string[]): Generator<string[]> {
+/**
+ * The most records in one write, as a share of those written before. A reader that exits early, such as `head`, discards
+ * the rest of its last write, so the first records are written one at a time.
+ */
+const WRITE_SHARE_MAX = 0.01;
+
+/** Groups texts into atomic writes of up to `countMax` texts. Every group has at least one text. */
+function* groupWrites(texts: readonly string[], countMax: number): Generator<string[]> {
   let group: string[] = [];
   let groupBytes = 0;
   for (const text of texts) {
     const bytes = Buffer.byteLength(text);
-    if (group.length > 0 && groupBytes + bytes > ATOMIC_WRITE_BYTES) {
+    const isFull = group.length >= countMax || groupBytes + bytes > ATOMIC_WRITE_BYTES;
+    if (group.length > 0 && isFull) {
       yield group;
       group = [];
       groupBytes = 0;

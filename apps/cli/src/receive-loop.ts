@@ -51,17 +51,23 @@ export async function* receiveBatches(
     try {
       const leftMs = pausedMs();
       if (leftMs > 0) {
-        if (untilEmpty && (await isEmpty(session, name))) return;
         await pause(Math.min(leftMs, waitMsMax), signal);
+        if (untilEmpty && (await countJobs(session, name)).active === 0) return;
         continue;
       }
       const deliveries = await topic.receive({ max: capacity(), waitMs, ahead, leaseMs, signal });
+      const hasWaitedLongest = waitMs === waitMsMax;
       if (untilEmpty)
         waitMs = deliveries.length > 0 ? 0 : Math.min(Math.max(2 * waitMs, POLL_MS.min), waitMsMax);
       // A pause does not abort a pending request, because messages in a lost response would stay leased.
       if (pausedMs() > 0) await Promise.allSettled(deliveries.map((each) => each.release()));
       else if (deliveries.length > 0) yield deliveries;
-      else if (untilEmpty && (await isEmpty(session, name))) return;
+      else if (untilEmpty) {
+        const { active, upcoming } = await countJobs(session, name);
+        if (active === 0 && (upcoming === 0 || hasWaitedLongest)) return;
+        // One full wait lets a retry with a short backoff run.
+        if (active === 0) waitMs = waitMsMax;
+      }
     } catch (error) {
       if (signal.aborted) return;
       // A leader with no disk space at all refuses even receive requests.
@@ -73,9 +79,14 @@ export async function* receiveBatches(
   }
 }
 
-async function isEmpty({ client, call }: Session, topic: string): Promise<boolean> {
+/** Counts the jobs that are ready or leased, and those that may become ready later. */
+async function countJobs(
+  { client, call }: Session,
+  topic: string,
+): Promise<Record<'active' | 'upcoming', number>> {
   const { stats } = await client.topics.get(topic, call);
-  return stats.ready === 0 && stats.leased === 0;
+  const { ready, leased, delayed, waitingMessages = 0 } = stats;
+  return { active: ready + leased, upcoming: delayed + waitingMessages };
 }
 
 /** Writes a log line to standard error. */

@@ -11,7 +11,7 @@ import type { Topic } from '@rrmq/client';
 import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 import { RealNodes } from './support/real-nodes.ts';
-import { Captured } from './support/shell.ts';
+import { Captured, ClosedPipe } from './support/shell.ts';
 
 const PROGRAM = fileURLToPath(new URL('../bin/rrmq.js', import.meta.url));
 
@@ -332,15 +332,28 @@ describe('rrmq consume', () => {
     expect(await ran).toMatchObject({ code: 0, err: '' });
   });
 
+  it('releases unprinted messages when its output is closed', async () => {
+    await publish('a', 'b', 'c', 'd');
+    const ran = await real.run(['consume', topic.name], { stdout: new ClosedPipe(2) });
+    expect(ran).toMatchObject({ code: 0, err: '' });
+    expect(await stats()).toMatchObject({ ready: 2, leased: 0, acked: 2 });
+  });
+
+  it('leaves the backlog to others if a slow reader has only filled its buffer', async () => {
+    await publish(...Array.from({ length: 1000 }, (_, n) => n));
+    await real.run(['consume', topic.name], { stdout: new ClosedPipe(110) });
+    expect((await stats()).delivered).toBeLessThanOrEqual(300);
+  });
+
   it.each([10, 300, 5000])(
     'acks exactly the messages of %i characters that it printed before its output was closed',
     async (length) => {
-      const bodies = Array.from({ length: 250 }, (_, n) => `${n} `.padEnd(length, 'é'));
-      await publish(...bodies);
+      const bodies = Array.from({ length: 900 }, (_, n) => `${n} `.padEnd(length, 'é'));
+      for (let at = 0; at < 900; at += 100) await publish(...bodies.slice(at, at + 100));
       const writes: string[] = [];
       const stdout = new Writable({
         write(chunk: Buffer, _encoding, done): void {
-          if (writes.length === 1) return done(Object.assign(new Error(), { code: 'EPIPE' }));
+          if (writes.length === 350) return done(Object.assign(new Error(), { code: 'EPIPE' }));
           writes.push(chunk.toString());
           return done();
         },
@@ -351,7 +364,8 @@ describe('rrmq consume', () => {
       expect([...printed, ...(await real.bodies(topic.name))]).toEqual(bodies);
       expect(await stats()).toMatchObject({ leased: 0, acked: printed.length });
       // A pipe takes a longer write in parts.
-      expect(printed.length === 1 || Buffer.byteLength(writes.join('')) <= 4096).toBe(true);
+      const shared = writes.filter((text) => text.trim().includes('\n'));
+      expect(shared.filter((text) => Buffer.byteLength(text) > 4096)).toEqual([]);
     },
   );
 
@@ -401,6 +415,14 @@ describe('--until-empty', () => {
       expect(waits).toEqual([0]);
     },
   );
+
+  it('runs the retries that have a short backoff, but does not wait for later jobs', async () => {
+    await real.client.topics.update(topic.name, { backoff: { initialMs: 200 } });
+    await topic.publish('later', { delayMs: 3_600_000 });
+    await publish('failing');
+    await real.run(['work', topic.name, '--until-empty', '--', 'false'], inPipe);
+    expect(await stats()).toMatchObject({ ready: 0, delayed: 1, dead: 1 });
+  });
 
   it('waits for a job that another worker has leased and then releases', async () => {
     await publish('held', 'free');

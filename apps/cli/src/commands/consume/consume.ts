@@ -13,7 +13,10 @@ import { parseInteger } from '../../units.ts';
 /** Maximum number of messages per receive request. The limit is low enough to leave messages for other consumers. */
 const BATCH_MAX = 100;
 
-/** The limit after a full batch that was printed within `FAST_MS`, which shows a backlog and a fast reader. */
+/**
+ * The limit doubles up to this number after each full batch that was printed within `FAST_MS`. It must grow gradually,
+ * because the buffer of a pipe makes even a slow reader seem fast at first.
+ */
 const BACKLOG_BATCH_MAX = 1000;
 const FAST_MS = 100;
 
@@ -37,6 +40,9 @@ Each job is acknowledged after it is printed. If the command crashes or its
 output is closed, unprinted jobs return to the queue. No job is lost,
 but the last jobs printed may be delivered again. Use \`rrmq pop\` if you
 would rather lose a job than see it twice.
+
+A job counts as printed once a pipe accepts it, even if the reader exits
+without using it. To take only some jobs, use -n instead of \`head\`.
 
 Examples:
   $ rrmq consume orders
@@ -67,7 +73,7 @@ async function consume(session: Session, topic: string, options: ConsumeOptions)
       const startedMs = performance.now();
       remaining -= await print(batch, leases, list, io.stop);
       const isFast = batch.length === batchMax && performance.now() - startedMs < FAST_MS;
-      batchMax = isFast ? BACKLOG_BATCH_MAX : BATCH_MAX;
+      batchMax = isFast ? Math.min(2 * batchMax, BACKLOG_BATCH_MAX) : BATCH_MAX;
       if (remaining === 0) break;
     }
   } finally {
