@@ -59,6 +59,8 @@ class Leases:
         self._on_lost = on_lost
         self._get_kept_at = get_kept_at
         self._known_at = -math.inf
+        # After a job that had to be announced, the next start waits too, so that a crash spares that outcome.
+        self._follows_announced = False
         self._extensions: set[asyncio.Task[bool]] = set()
         # Tells the leader how long a job may run, so that it does not report the job as stuck.
         self.timeout_preference: str = ""
@@ -71,12 +73,17 @@ class Leases:
         return age < self.seconds * LEASE_TRUSTED and not delivery.is_extension_due
 
     def needs_announcement(self, delivery: Delivery) -> bool:
+        must_wait = self._follows_announced and delivery.counts_unreported_crash
+        return must_wait or self._needs_own_announcement(delivery)
+
+    def _needs_own_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
         is_stale = delivery.started_at - delivery.confirmed_at > self.seconds / 2
         if delivery.awaits_turn or delivery.is_revocable or delivery.is_extension_due or is_stale:
             return True
         if delivery.counts_unreported_crash and not delivery.has_failed:
-            return False
+            # A unique job holds its ID beyond its TTL only if the cluster knows that it is running.
+            return "dedupUntil" in delivery.fields and "expiresAt" in delivery.fields
         return (
             delivery.max_crashes is not None
             or delivery.is_last_attempt
@@ -91,6 +98,7 @@ class Leases:
         for each in starting:
             each.is_announcing = True
         has_failed = starting and not await self.extend(starting, self._transport.timeout)
+        self._follows_announced = any(map(self._needs_own_announcement, starting))
         for each in starting:
             if has_failed:
                 each.interrupt()

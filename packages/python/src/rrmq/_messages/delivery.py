@@ -161,8 +161,8 @@ class Delivery:
             return True
         if self.fields.get("expiredLeases", 0) < 2:
             return False
-        if self.counts_unreported_crash:
-            # The first crash may be that of a job that was only prefetched.
+        if self.counts_unreported_crash and "hasSteps" not in self.fields:
+            # The first crash may be that of a job that was only prefetched. A new step resets the count.
             return int(self.fields.get("crashes", 0)) >= 2
         # If every start of a job is announced and none has failed, the job was only prefetched.
         return self.has_failed or not (self.max_crashes is not None or self.dies_of_crash)
@@ -175,7 +175,10 @@ class Delivery:
     @property
     def has_failed(self) -> bool:
         """Whether anything has counted toward the limit that a crash counts toward."""
-        return bool(self.fields.get("failures" if self.max_crashes is None else "crashes"))
+        if self.max_crashes is None:
+            return bool(self.fields.get("failures"))
+        # With a limit of 1, a crash is left from a higher limit, and must not earn the job a second run.
+        return self.max_crashes > 1 and bool(self.fields.get("crashes"))
 
     def awaits_kill(self, now: float) -> bool:
         return self.kill_at is not None and now < self.kill_at
