@@ -188,8 +188,8 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/snapshot/snapshot-transfer.ts',
-        find: 'yield* withoutLeftovers(view, [Buffer.of(RowKind.attempt), END_KEY], slots);',
-        replace: '',
+        find: '[Buffer.of(RowKind.attempt), Buffer.of(DedupKind.dedupPage)]',
+        replace: '[Buffer.of(RowKind.attempt), Buffer.of(RowKind.attempt)]',
       },
     ],
   },
