@@ -50,14 +50,31 @@ describe('A client', () => {
   );
 
   it.each<[object, (client: RrmqClient, options: never) => Promise<unknown>]>([
-    [{ state: 'dead' }, ({ topics }, options) => topics.purge('t', options)],
-    [{ max: 1 }, (client, options) => client.topic('t').deadLetters.redrive(options)],
-    [{ filter: { region: ['eu'] } }, ({ topics }, options) => topics.subscribe('t', 's', options)],
-  ])('sends the inherited filter %j', async (filter, call) => {
+    [{ state: 'dead', dryRun: true }, ({ topics }, options) => topics.purge('t', options)],
+    [
+      { max: 1, to: 'other', fromStep: 'pay', ratePerSecond: 2, dryRun: true },
+      (client, options) => client.topic('t').deadLetters.redrive(options),
+    ],
+    [
+      { to: 'other', ratePerSecond: 2 },
+      (client, options) => client.topic('t').moves.start(options),
+    ],
+    [
+      { filter: { region: ['eu'] }, deadLetterTo: 'other', recordSource: true, ifNoneMatch: '*' },
+      ({ topics }, options) => topics.subscribe('t', 's', options),
+    ],
+  ])('treats the inherited options %j like own ones', async (own, call) => {
     await using node = await startRefusing();
     await using client = connect(node.url);
-    await errorOf(call(client, Object.create(filter) as never));
-    expect(node.seen.map((each): unknown => JSON.parse(each.body))).toEqual([filter]);
+    for (const options of [own, Object.create(own) as object])
+      await errorOf(call(client, options as never));
+    const sent = node.seen.map(({ call: target, headers, body }) => ({
+      target,
+      condition: headers['if-none-match'],
+      body: JSON.parse(body) as unknown,
+    }));
+    expect(sent).toEqual([sent[0], sent[0]]);
+    expect(own).toMatchObject({ ...(sent[0]?.body as object) });
   });
 
   it.each([

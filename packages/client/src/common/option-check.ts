@@ -139,11 +139,14 @@ export function checkOptions(method: string, options: object, rules: OptionRules
   if (policy === 'selection') checkFilters(method, options);
 }
 
-/** Returns a copy that also has the inherited filters. A spread would drop them, and the call would select every job. */
-export function withInheritedFilters<Options extends object>(options: Options): Options {
-  const names = [...FILTER_NAMES, 'filter', 'match'].filter((name) => name in Object(options));
-  const filters = names.map((name): [string, unknown] => [name, Reflect.get(options, name)]);
-  return { ...Object.fromEntries(filters), ...options };
+/** Returns a copy that also has the inherited options. A rest pattern would drop a filter, and the call would select every job. */
+export function withInherited<Options extends object>(
+  options: Options,
+  known: Readonly<Record<keyof Options, true>>,
+): Options {
+  const names = Object.keys(known).filter((name) => name in Object(options));
+  const given = names.map((name): [string, unknown] => [name, Reflect.get(options, name)]);
+  return { ...Object.fromEntries(given), ...options };
 }
 
 /** Refuses Bull's `backoff: 5000` and `backoff: { type, delay }` on a message. */
