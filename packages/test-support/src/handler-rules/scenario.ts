@@ -46,6 +46,7 @@ const message = z
     attributes: z.record(name, z.string()),
     maxFailures: z.number(),
     maxCrashes: z.number(),
+    ttlMs: z.number(),
     dedupId: name,
     dedupUntil: z.enum(['started', 'finished']),
     onDuplicate: z.literal('replace'),
