@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { connect, type Delivery, type HandlerConsumer, type RrmqClient } from '@rrmq/client';
 import { until } from './support/fixture.ts';
 import { json, V1Node } from './support/v1-node.ts';
@@ -73,6 +73,53 @@ async function nodeWith(given: readonly Given[], isOver = false, topic: object =
 }
 
 const options = { leaseMs: 30_000, prefetch: 10 };
+
+describe('a job whose lease ends while the process is blocked', () => {
+  it.each([
+    ['delivery', 'receive', 30_000, 2600],
+    ['confirmation', 'settle', 1000, 1100],
+  ])(
+    'does not start if its %s was waiting to be read',
+    async (_title, unread, leaseMs, blockMs) => {
+      // The clock jumps while no timer runs and no socket is read.
+      const now = performance.now.bind(performance);
+      let blockedMs = 0;
+      using _ = jest.spyOn(performance, 'now').mockImplementation(() => now() + blockedMs);
+      const block = (ms: number): void => void (blockedMs += ms);
+      const jobs = [0, 1].map((at) => ({ id: `1-${at}`, token: `${at}`, body: at, deliveries: 1 }));
+      let [hasEnded, isRefused] = [false, false];
+      await using node = await V1Node.startAlone(({ call, body }, response) => {
+        const asked = JSON.parse(body) as Asked & Settle;
+        const { ack = [], release = [], extend = [] } = asked.settle ?? asked;
+        const isExtended = extend.some(({ token }) => token === '1');
+        const settled = [...ack, ...release, ...extend.map(({ token }) => token)].map((token) =>
+          hasEnded && token === '1' ? { token, ok: false, code: 'cancelled' } : { token, ok: true },
+        );
+        isRefused ||= settled.some(({ ok }) => !ok);
+        const messages = call.endsWith('receive') ? jobs.splice(0) : [];
+        const answer = (): void => json(response, 200, { settled, messages, maxFailures: 3 });
+        if (messages.length + settled.length === 0) return void setTimeout(answer, 20);
+        answer();
+        if (hasEnded || !(unread === 'receive' ? messages.length > 0 : isExtended)) return;
+        hasEnded = true;
+        block(blockMs);
+      });
+      await using client = connect([node.url]);
+      const started: unknown[] = [];
+      const handler = ({ body }: Delivery): void => {
+        started.push(body);
+        // The second job then needs a confirmation.
+        if (unread === 'settle') block(150);
+      };
+      const consumer = client
+        .topic('t')
+        .consume(handler, { ...options, leaseMs, onError: () => 0 });
+      await until(() => isRefused);
+      await consumer.stop();
+      expect(started).not.toContain(1);
+    },
+  );
+});
 
 describe('a lost lease', () => {
   it('is reported to onError when a handler finishes too late', async () => {

@@ -333,8 +333,9 @@ export class LeaseExtender {
           if (item.token !== record.token) return done(record, undefined);
           if (settlement.ok && this.#leave(record)) {
             this.keep(record, (extended ??= newLease(sinceMs, endsMs)));
-            // The job must be confirmed again before it starts, because the pause may last.
-            if (isPaused(settlement) && !isHandled(record)) extended.confirmedMs = -Infinity;
+            // The job must be confirmed again before it starts if a pause may last, or if the response outlived the lease.
+            const isInDoubt = isPaused(settlement) || performance.now() >= endsMs;
+            if (isInDoubt && !isHandled(record)) extended.confirmedMs = -Infinity;
             // The duration changed while this request was in flight, so the next periodic check could be too late.
             const isTooShort = item.leaseMs < this.#leaseMs;
             if (isTooShort || isSpared !== this.#spared.has(record)) this.extendNow([record]);

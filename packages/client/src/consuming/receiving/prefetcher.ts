@@ -1,5 +1,5 @@
 import { MESSAGES_PER_CALL_MAX, headers } from '@rrmq/contract';
-import { hasDeliveryLimits } from '@rrmq/contract/internal';
+import { HOLD, hasDeliveryLimits } from '@rrmq/contract/internal';
 import { RrmqError, hasCode } from '../../common/error.ts';
 import { isBodyRefusal } from '../../handlers/settle-errors.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
@@ -27,6 +27,9 @@ import { type Receive, type Received, Receiver, type ReceiverOptions } from './r
  * toward a limit, so a consumer that is stopping waits for its poll to end.
  */
 const LIMITED_WAIT_MS = 500;
+
+/** The usual limit for the age of a held request, which counts from the ping before the last one. */
+const HELD_AGE_MS_MAX = 2 * HOLD.intervalMs;
 
 /** How often the topic's settings are fetched if responses lack them, because a proxy removes the `Prefer` header. */
 const SETTINGS_REFRESH_MS = 30_000;
@@ -670,9 +673,9 @@ export class Prefetcher<Body> {
     const recall = recallFrom(reply, settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
     const nowMs = performance.now();
-    // The response may have gone unread while a batch blocked the process, and a pause may have followed it.
-    if (this.#options.batch !== undefined && nowMs - sentMs > WAITING_MS_MAX)
-      lease.confirmedMs = sentMs;
+    // The response may have gone unread while a handler blocked the process, and a pause or a cancellation may have followed it.
+    const usualMs = this.#options.batch === undefined ? HELD_AGE_MS_MAX : 0;
+    if (nowMs - sentMs > usualMs + WAITING_MS_MAX) lease.confirmedMs = sentMs;
     // Avoid an intermediate array. An array that reached V8's old generation would delay garbage collection of the
     // bodies.
     for (const message of messages) {
