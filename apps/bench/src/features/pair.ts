@@ -36,8 +36,8 @@ export interface Pair {
   /** What the sizes count. */
   readonly unit: string;
   readonly metric: keyof Cost;
-  /** The highest ratio that we aim for. */
-  readonly target: number;
+  /** The highest ratio that we aim for, if there is one. */
+  readonly target?: number;
   readonly feature: Side;
   readonly baseline: Side;
   /** Describes the baseline. */
@@ -62,17 +62,17 @@ export async function measureCost(
   return { time, 'total CPU': total, 'client CPU': total - (after.servers - before.servers) };
 }
 
-const CALLERS = 32;
 const BATCH_JOBS = 1000;
 
-/** Makes `count` calls, of which 32 are in flight at a time. */
+/** Makes `count` calls, of which `callers` are in flight at a time. */
 export async function callEach(
   count: number,
+  callers: number,
   call: (index: number) => Promise<unknown>,
 ): Promise<void> {
   let next = 0;
   await Promise.all(
-    times(CALLERS, async () => {
+    times(callers, async () => {
       while (next < count) await call(next++);
     }),
   );

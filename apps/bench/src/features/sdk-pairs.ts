@@ -55,23 +55,34 @@ function byKey(call: (setting: Setting, key: string) => Promise<number>): Pair {
   };
 }
 
-/** Compares a call for one stored job with a publish. */
-function byId(call: (setting: Setting, id: string) => Promise<unknown>): Pair {
+const CALLERS = 32;
+
+type JobCall = (setting: Setting, id: string) => Promise<unknown>;
+const cancel: JobCall = ({ client, topic }, id) => client.topic(topic).cancel(id);
+const change: JobCall = ({ client, topic }, id) =>
+  client.topic(topic).change(id, { body: orders.next() });
+
+/** Compares a call for one stored job with a publish. Only publishes share a request when they are concurrent. */
+function byId(call: JobCall, callers: number): Pair {
   return {
-    sizes: [5000, 20_000],
+    sizes: callers === 1 ? [1000, 4000] : [5000, 20_000],
     unit: 'calls',
     metric: 'client CPU',
-    target: 1.5,
+    ...(callers === 1 && { target: 1.5 }),
     feature: async (setting, size) => {
       const ids = await fillTopic(setting, size);
-      return measureCost(setting, () => callEach(size, (index) => call(setting, ids[index] ?? '')));
+      return measureCost(setting, () =>
+        callEach(size, callers, (index) => call(setting, ids[index] ?? '')),
+      );
     },
     baseline: async (setting, size) => {
       await fillTopic(setting, 0);
       const topic = setting.client.topic(setting.topic);
-      return measureCost(setting, () => callEach(size, () => topic.publish(orders.next())));
+      return measureCost(setting, () =>
+        callEach(size, callers, () => topic.publish(orders.next())),
+      );
     },
-    against: 'a publish',
+    against: callers === 1 ? 'a publish' : 'concurrent publishes',
   };
 }
 
@@ -81,7 +92,7 @@ const publishFlows: Side = async (setting, size) => {
   const step = (name: string) => ({ name, topic, body: orders.next() });
   const publish = () =>
     client.flows.publish([step('a'), step('b'), { ...step('parent'), after: ['a', 'b'] }]);
-  return measureCost(setting, () => callEach(size, publish));
+  return measureCost(setting, () => callEach(size, CALLERS, publish));
 };
 
 const addBullmqFlows: Side = async (setting, size) => {
@@ -92,7 +103,7 @@ const addBullmqFlows: Side = async (setting, size) => {
     await producer.waitUntilReady();
     const job = (name: string) => ({ name, queueName: setting.topic, data: orders.next() });
     const add = () => producer.add({ ...job('parent'), children: [job('a'), job('b')] });
-    return await measureCost(setting, () => callEach(size, add));
+    return await measureCost(setting, () => callEach(size, CALLERS, add));
   } finally {
     await producer.close();
     await connection.flushall();
@@ -124,8 +135,9 @@ export const SDK_PAIRS = {
     for await (const { id } of client.topic(topic).peek({ key })) ids.push(id);
     return ids.length;
   }),
-  cancel: byId(({ client, topic }, id) => client.topic(topic).cancel(id)),
-  change: byId(({ client, topic }, id) => client.topic(topic).change(id, { body: orders.next() })),
+  cancel: byId(cancel, 1),
+  change: byId(change, 1),
+  'concurrent-cancels': byId(cancel, CALLERS),
   'small-flows': {
     sizes: [1000, 5000],
     unit: 'flows',
