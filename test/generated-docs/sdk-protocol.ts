@@ -52,7 +52,7 @@ const SELECTIONS: Readonly<Record<string, Selection>> = {
   },
 };
 
-export interface Description {
+interface Description {
   readonly paragraphs: readonly string[];
   readonly fields: readonly Row[];
 }

@@ -14,7 +14,7 @@ import { ensure } from '../../store/store-map.ts';
  * A *name* is an ID in the form of `nameText`.
  */
 
-export const PAGE_SEQUENCES = 64;
+const PAGE_SEQUENCES = 64;
 
 /** A full page of UUIDs has this size or less, and fits in one LMDB page. */
 export const PAGE_BYTES_MAX = 4000;

@@ -14,7 +14,7 @@ import {
 } from './dedup-page.ts';
 
 /** A node indexes all pages when it starts. This many hold up to 1.5 million IDs, whose index takes 16 MiB. */
-export const DEDUP_PAGES_MAX = 24_576;
+const DEDUP_PAGES_MAX = 24_576;
 
 /** The paged IDs of one topic. */
 interface TopicPages {
