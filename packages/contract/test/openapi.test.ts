@@ -71,6 +71,7 @@ describe('The OpenAPI document', () => {
       'RecordStepsRequest.data',
       'RecordStepsRequest.result',
       'Schedule.body',
+      'SchedulePage.body',
       'SeedPopReply.message',
       'SendSignalRequest.payload',
       'Settlements.progress',
