@@ -49,6 +49,13 @@ describe('A client', () => {
     },
   );
 
+  it('does not take a routing key for the options of a subscription', async () => {
+    await using node = await startRefusing();
+    await using client = connect(node.url);
+    const error = await errorOf(client.topics.subscribe('t', 's', 'orders.*' as never));
+    expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
+  });
+
   it.each<[object, (client: RrmqClient, options: never) => Promise<unknown>]>([
     [{ state: 'dead', dryRun: true }, ({ topics }, options) => topics.purge('t', options)],
     [
