@@ -180,7 +180,7 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     const work = ['--work=crash-limit,list-by-key,until-empty', '--sizes=small', '--rounds=1'];
     const { code, output } = await run(['features', ...work, `--directory=${data}`]);
     expect(output).toMatch(
-      /^crash-limit +5,000 jobs +total CPU +\d.*\nlist-by-key .*\nuntil-empty /m,
+      /^crash-limit +20,000 jobs +total CPU +\d.*\nlist-by-key .*\nuntil-empty /m,
     );
     expect(output).not.toContain('–');
     expect(code).toBe(0);

@@ -94,7 +94,8 @@ async function measure(
     if ((await Promise.race([sleep(POLL_MS), worker])) !== undefined) break;
     const [progress] = (await pool.query<{ count: number; seconds: number }>(PROGRESS)).rows;
     const { count = 0, seconds = NaN } = progress ?? {};
-    if (count === rows) return rows / seconds;
+    // The time begins with the first insert, so its rows do not count.
+    if (count === rows) return (rows - (system === 'celery' ? 1 : size)) / seconds;
     if (count > last.count) last = { count, atMs: performance.now() };
   }
   throw new Error(`The worker of "${TITLES[system]}" stopped after ${last.count} of ${rows} rows.`);

@@ -40,7 +40,7 @@ async function measurePair(run: Run, name: keyof typeof PAIRS, options: Options)
     run.progress(`${name}: ${formatCell(size)} ${pair.unit}, round ${round + 1}`);
     for (const side of orderRound(['feature', 'baseline'] as const, round)) {
       const topic = `${side}-${topics++}`;
-      costs.add(side, (await pair[side]({ ...setting, topic }, size))[pair.metric]);
+      costs.add(side, (await pair[side]({ ...setting, topic }, size))[pair.metric] ?? NaN);
       for await (const each of setting.client.topics.list())
         await setting.client.topics.delete(each.name);
     }
@@ -73,18 +73,20 @@ async function startSetting(run: Run, { from, python }: Options): Promise<Omit<S
   const client = (await loadConnect(from))(url);
   run.defer(() => client.close());
   const serverPids = [pid];
-  const startOwnRedis = async (): Promise<number> => {
+  const startOwnRedis = async (): ReturnType<Setting['redis']> => {
     const [redis] = await (await startRedis(run)).members('');
     serverPids.push(redis.pid);
-    return redis.port;
+    return redis;
   };
-  let redisPort: Promise<number> | undefined;
+  let started: ReturnType<Setting['redis']> | undefined;
   return {
     client,
     url,
     checkout: from ?? join(PACKAGE_DIRECTORY, '../..'),
     python: python ?? 'python3',
-    redisPort: () => (redisPort ??= startOwnRedis()),
+    outputFile: join(run.directory, 'output'),
+    nodePid: pid,
+    redis: () => (started ??= startOwnRedis()),
     serverPids,
   };
 }

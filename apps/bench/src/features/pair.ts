@@ -1,16 +1,17 @@
 import type { RrmqClient, TopicSettings } from '@rrmq/client';
-import { times } from '../figures.ts';
+import type { Members } from '../cluster/server-process.ts';
+import { sum, times } from '../figures.ts';
 import { messagesOf } from '../load/messages.ts';
 import { readFamilyUsage } from '../machine/usage.ts';
-import { stopwatch } from '../waiting.ts';
+import { poll, stopwatch } from '../waiting.ts';
 
 /** What a piece of work cost, in milliseconds. */
 export interface Cost {
   readonly time: number;
   /** The CPU time of this process and of the programs that it ran. */
-  readonly 'client CPU': number;
-  /** The CPU time of the clients and the servers. */
-  readonly 'total CPU': number;
+  readonly 'client CPU'?: number;
+  /** The CPU time of the client and its server. */
+  readonly 'total CPU'?: number;
 }
 
 /** The servers and the build that one measurement uses. */
@@ -20,8 +21,11 @@ export interface Setting {
   /** The built checkout that provides the CLI, the embedded queue and the Python SDK. */
   readonly checkout: string;
   readonly python: string;
-  /** Starts Redis when it is first needed, and returns its port. */
-  readonly redisPort: () => Promise<number>;
+  /** A file for the standard output of programs. */
+  readonly outputFile: string;
+  readonly nodePid: number;
+  /** Starts Redis when it is first needed. */
+  readonly redis: () => Promise<Members[0]>;
   readonly serverPids: readonly number[];
   /** The name for this measurement's topic, which is deleted afterward. */
   readonly topic: string;
@@ -44,22 +48,41 @@ export interface Pair {
   readonly against: string;
 }
 
+const readCpuMs = (pid: number): number => readFamilyUsage(pid).cpuMs;
+
 export async function measureCost(
   { serverPids }: Setting,
   work: () => Promise<unknown>,
 ): Promise<Cost> {
-  const read = () => ({
-    // The servers are children of this process too.
-    total: readFamilyUsage(process.pid).cpuMs,
-    servers: serverPids.reduce((ms, pid) => ms + readFamilyUsage(pid).cpuMs, 0),
-  });
-  const before = read();
+  // The servers are children of this process too.
+  const readClientMs = (): number => readCpuMs(process.pid) - sum(serverPids.map(readCpuMs));
+  const beforeMs = readClientMs();
   const elapsedMs = stopwatch();
   await work();
-  const time = elapsedMs();
-  const after = read();
-  const total = after.total - before.total;
-  return { time, 'total CPU': total, 'client CPU': total - (after.servers - before.servers) };
+  return { time: elapsedMs(), 'client CPU': readClientMs() - beforeMs };
+}
+
+/** A server is at rest if it uses less than one clock tick in this time. */
+const REST_MS = 300;
+
+/** Also measures one server from rest to rest, which includes the work that it defers. */
+export async function measureTotalCost(
+  setting: Setting,
+  serverPid: number,
+  work: () => Promise<unknown>,
+): Promise<Cost> {
+  const readAtRest = (): Promise<number> => {
+    let lastMs = NaN;
+    const check = (): number | undefined => {
+      const previousMs = lastMs;
+      lastMs = readCpuMs(serverPid);
+      return lastMs === previousMs ? lastMs : undefined;
+    };
+    return poll('the server to rest', check, { everyMs: REST_MS });
+  };
+  const beforeMs = await readAtRest();
+  const cost = await measureCost(setting, work);
+  return { ...cost, 'total CPU': (cost['client CPU'] ?? NaN) + (await readAtRest()) - beforeMs };
 }
 
 const BATCH_JOBS = 1000;

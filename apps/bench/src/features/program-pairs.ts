@@ -1,6 +1,7 @@
 // The features that need a process of their own: the CLI, the embedded queue and the Python SDK.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { pathToFileURL } from 'node:url';
@@ -9,31 +10,27 @@ import { PACKAGE_DIRECTORY } from '../run.ts';
 import { WAIT_MS_MAX } from '../waiting.ts';
 import { checkCount, fillTopic, measureCost, type Pair, type Setting, type Side } from './pair.ts';
 
-/** Runs a program in the measured checkout, and returns its standard output. */
+/** Runs a program in the measured checkout. Its output goes to a file, so that reading it is not part of its cost. */
 async function runProgram(
-  { checkout, url }: Setting,
+  { checkout, url, outputFile }: Setting,
   program: string,
   args: readonly string[],
-): Promise<string> {
+): Promise<void> {
+  await using output = await open(outputFile, 'w');
   const child = spawn(program, args, {
     cwd: join(checkout, 'apps/bench'),
     env: { ...NODE_ENV, RRMQ_URL: url, PYTHONPATH: join(checkout, 'packages/python/src') },
-    stdio: ['ignore', 'pipe', 'pipe'],
+    stdio: ['ignore', output.fd, 'pipe'],
     timeout: WAIT_MS_MAX,
   });
-  const [output, errors] = await Promise.all([
-    text(child.stdout),
-    text(child.stderr),
-    once(child, 'close'),
-  ]);
+  const [errors] = await Promise.all([child.stderr && text(child.stderr), once(child, 'close')]);
   if (child.exitCode !== 0) throw new Error(`The program "${program}" failed.\n${errors}`);
-  return output;
 }
 
-const runCli = (setting: Setting, ...args: string[]): Promise<string> =>
+const runCli = (setting: Setting, ...args: string[]): Promise<void> =>
   runProgram(setting, process.execPath, [join(setting.checkout, 'apps/cli/bin/rrmq.js'), ...args]);
 
-const runScript = (setting: Setting, code: string): Promise<string> =>
+const runScript = (setting: Setting, code: string): Promise<void> =>
   runProgram(setting, process.execPath, ['--input-type=module', '--eval', code]);
 
 const embeddedUrlOf = ({ checkout }: Setting): URL =>
@@ -68,11 +65,11 @@ const embeddedTests =
 
 /** Measures a program that prints one line for each job of a backlog. */
 const printBacklog =
-  (print: (setting: Setting, size: number) => Promise<string>): Side =>
+  (print: (setting: Setting, size: number) => Promise<void>): Side =>
   async (setting, size) => {
     await fillTopic(setting, size);
-    let output = '';
-    const cost = await measureCost(setting, async () => (output = await print(setting, size)));
+    const cost = await measureCost(setting, () => print(setting, size));
+    const output = await readFile(setting.outputFile, 'latin1');
     checkCount('lines', output.split('\n').length - 1, size);
     return cost;
   };
@@ -108,9 +105,9 @@ const pythonWorkers =
   async (setting, size) => {
     await fillTopic(setting, 0);
     const args = [join(PACKAGE_DIRECTORY, 'python/stop.py'), setting.url, setting.topic, `${size}`];
-    const output = await runProgram(setting, setting.python, args);
-    const time = (JSON.parse(output) as Record<typeof phase, number>)[phase];
-    return { time, 'client CPU': NaN, 'total CPU': NaN };
+    await runProgram(setting, setting.python, args);
+    const output = await readFile(setting.outputFile, 'utf8');
+    return { time: (JSON.parse(output) as Record<typeof phase, number>)[phase] };
   };
 
 export const PROGRAM_PAIRS = {

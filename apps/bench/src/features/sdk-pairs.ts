@@ -8,6 +8,7 @@ import {
   checkCount,
   fillTopic,
   measureCost,
+  measureTotalCost,
   type Pair,
   type Setting,
   type Side,
@@ -20,7 +21,7 @@ const drain =
   (settings: TopicSettings): Side =>
   async (setting, size) => {
     await fillTopic(setting, size, { settings });
-    return measureCost(setting, async () => {
+    return measureTotalCost(setting, setting.nodePid, async () => {
       let left = size;
       const topic = setting.client.topic(setting.topic);
       const consumer = topic.consume(() => {
@@ -92,18 +93,19 @@ const publishFlows: Side = async (setting, size) => {
   const step = (name: string) => ({ name, topic, body: orders.next() });
   const publish = () =>
     client.flows.publish([step('a'), step('b'), { ...step('parent'), after: ['a', 'b'] }]);
-  return measureCost(setting, () => callEach(size, CALLERS, publish));
+  return measureTotalCost(setting, setting.nodePid, () => callEach(size, CALLERS, publish));
 };
 
 const addBullmqFlows: Side = async (setting, size) => {
   const { connectRedis, FlowProducer } = await import('../compare/bullmq.ts');
-  const connection = connectRedis(await setting.redisPort());
+  const { pid, port } = await setting.redis();
+  const connection = connectRedis(port);
   const producer = new FlowProducer({ connection });
   try {
     await producer.waitUntilReady();
     const job = (name: string) => ({ name, queueName: setting.topic, data: orders.next() });
     const add = () => producer.add({ ...job('parent'), children: [job('a'), job('b')] });
-    return await measureCost(setting, () => callEach(size, CALLERS, add));
+    return await measureTotalCost(setting, pid, () => callEach(size, CALLERS, add));
   } finally {
     await producer.close();
     await connection.flushall();
@@ -115,7 +117,7 @@ const { maxCrashes: _, ...WITHOUT_CRASH_LIMIT } = GUIDE_SETTINGS;
 
 export const SDK_PAIRS = {
   'crash-limit': {
-    sizes: [5000, 50_000],
+    sizes: [20_000, 100_000],
     unit: 'jobs',
     metric: 'total CPU',
     target: 1.5,
