@@ -49,8 +49,15 @@ function findSpare(): Worker | undefined {
   return ENDINGS.every((event) => spare?.listeners(event).includes(TERMINATE)) ? spare : undefined;
 }
 
+/** An async context that holds nothing open. Without `hasRef`, Jest would report it as an open handle. */
+class ModuleContext extends AsyncResource {
+  hasRef(): boolean {
+    return false;
+  }
+}
+
 /** Starts a thread outside the caller's async context, which the thread would keep in memory. */
-const startThread = AsyncResource.bind((): Worker => {
+const startThread = new ModuleContext('RRMQ_EMBEDDED').bind((): Worker => {
   // The caller's flags, such as loaders and `--input-type`, are not meant for the node.
   return new Worker(threadFile(), { execArgv: listPnpFlags(), name: 'rrmq' });
 });
