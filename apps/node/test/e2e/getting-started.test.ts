@@ -95,7 +95,7 @@ describe('the first pages', () => {
   });
 
   it('the quick start works with the rules of Windows', async () => {
-    const suggestion = '```text\n  npx rrmq topic create orders --url http://127.0.0.1:7001\n```\n';
+    const suggestion = '```text\n  npx rrmq topic create demo --url http://127.0.0.1:7001\n```\n';
     const page = read('docs/getting-started/quick-start.md') + suggestion;
     await expect(follow(page, 'Windows')).resolves.toBeUndefined();
   });
