@@ -10,7 +10,7 @@ const BULLMQ = 'compare --peers bullmq --quiet-seconds 2';
  * the two variants has its own warm-up.
  */
 const REAL = '--work real --seconds 3.5 --warm-up-seconds 6';
-const LIGHT = `${BULLMQ} --work light --rounds 6 --seconds 10`;
+const LIGHT = `${BULLMQ} --work light --rounds 4 --seconds 8`;
 const LIGHT_NEW = `${BULLMQ} --work light-new --rounds 4 --seconds 5`;
 const IDLE = `${BULLMQ} --work idle --rounds 2 --seconds 8 --warm-up-seconds 2`;
 
@@ -18,25 +18,26 @@ const IDLE = `${BULLMQ} --work idle --rounds 2 --seconds 8 --warm-up-seconds 2`;
 const SECTIONS = {
   real: `${BULLMQ} --peers bullmq-replicas ${REAL} --rounds 6`,
   'real-one-node': `${BULLMQ} ${REAL} --rounds 4 --nodes 1`,
+  'real-long-window': `${BULLMQ} ${REAL} --rounds 4 --nodes 1 --dedup-ms 300000`,
   light: `${LIGHT} --peers bullmq-replicas`,
-  'light-one-node': `${LIGHT} --nodes 1`,
   'light-new': LIGHT_NEW,
-  'light-new-one-node': `${LIGHT_NEW} --nodes 1`,
   idle: IDLE,
   'idle-one-node': `${IDLE} --nodes 1`,
-  memory: 'memory',
-  backup: 'backup',
+  memory: 'memory --nodes 1',
+  backup: 'backup --rounds 1',
   year: 'year',
   import: 'import',
-  calls: `${BULLMQ} --work awaited round-trip workers --rounds 6 --seconds 1 --warm-up-seconds 3`,
+  calls: `${BULLMQ} --work awaited round-trip workers --rounds 4 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',
-  steps: 'steps --rounds 6 --warm-up-seconds 20',
-  'fan-out': 'fan-out',
+  steps: 'steps --rounds 4 --warm-up-seconds 20',
+  'fan-out': 'fan-out --children 1000,10000',
+  // Celery's chord would take far longer than all other systems together.
+  'widest-fan-out': 'fan-out --children 100000 --systems javascript python bullmq --rounds 1',
   output: 'output',
-  features: 'features',
-  python: 'python --rounds 4',
+  features: 'features --rounds 2',
+  python: 'python --rounds 2',
   'python-rows': 'python-rows --rows 10000 --rounds 2',
-  bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3',
+  bulk: 'compare --peers nats --quiet-seconds 2 --work flow --messages orders 10k bytes --seconds 0.7 --warm-up-seconds 3 --rounds 4',
   keys: 'keys',
   failover:
     'torture --fault kill --load ordered --rounds 20 --calm-seconds 2 --rate 100 --producers 2',
