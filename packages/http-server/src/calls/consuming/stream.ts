@@ -80,6 +80,8 @@ class MessageFeed implements StreamSink {
     }));
     const leased = { topic, leaseMs, handles: () => handles, endsAt, ends };
     const { node, request } = this.#call;
+    // A full send budget closes the connection instead of writing the events.
+    if (request.socket.destroyed) return node.leaseRenewer.unsent(topic, handles);
     // Node.js passes the events to the socket in the next tick, and only then is their position known.
     process.nextTick(() => node.leaseRenewer.sent(request, text.length, leased));
   }
