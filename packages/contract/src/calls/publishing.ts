@@ -57,12 +57,15 @@ export const targetTopicField = [shortText(TOPIC_NAME_BYTES_MAX), 'Topic to publ
 
 const reasonSchema = z.union([z.literal(''), shortText(FAILURE_REASON_BYTES_MAX)]);
 
+/** Each move adds a job's deliveries to this count, and the sum must stay a safe integer. */
+const EARLIER_DELIVERIES_MAX = 4_294_967_295;
+
 /** The `origin` of an exported message. */
 const recoveredOriginSchema = strictObject({
   topic: [shortText(TOPIC_NAME_BYTES_MAX), 'Topic that the job came from.'],
   id: [anyString, 'ID that the job had there.'],
   publishedAt: [timeSchema, 'Time the job was first published.'],
-  deliveries: [wholeNumber(0, Number.MAX_SAFE_INTEGER), 'Number of its earlier deliveries.'],
+  deliveries: [wholeNumber(0, EARLIER_DELIVERIES_MAX), 'Number of its earlier deliveries.'],
   firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
   reason: [reasonSchema, 'Reason for the last failure.'],
   copy: [z.literal(true).exactOptional(), 'Present if the job is a copy of a dead letter.'],
