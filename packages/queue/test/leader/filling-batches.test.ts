@@ -78,6 +78,23 @@ describe('a request for a batch by key', () => {
     expect(keysOf(open)).toBe('aa');
   });
 
+  it.each([0, 1, 500])(
+    'finds a new expiry behind %i timers that are already stored',
+    async (count) => {
+      const world = await MachineWorld.start();
+      for (let i = 0; i < count; i++) world.publish(['x'], { delayMs: 4000 });
+      world.settle();
+      await world.machine.flush();
+      world.publish(['x'], { key: 'a', ttlMs: 5000 });
+      world.settle();
+      const open = world.receive(FILLING);
+      pass(world, 2999);
+      expect(keysOf(open)).toBeUndefined();
+      pass(world, 1);
+      expect(keysOf(open)).toBe('a');
+    },
+  );
+
   it('finds a full key behind many others, and does not wait behind more', async () => {
     const world = await MachineWorld.start();
     for (let key = 1; key < FILLING_KEYS_MAX; key++) world.publish(['x'], { key: `${key}` });

@@ -335,7 +335,7 @@ export class OrderedRows {
     return this.#isEmpty ? undefined : this.#rows.next(this.prefix + suffix, this.#end);
   }
 
-  /** Works like `after`, but returns up to `countMax` rows, which is much cheaper per row. */
+  /** Works like `after`, but returns up to `countMax` rows, which is much cheaper per row. Only an empty page is the last. */
   listAfter(suffix: string, countMax: number): Row[] {
     return this.#isEmpty ? [] : this.#rows.nextRows(this.prefix + suffix, this.#end, countMax);
   }
