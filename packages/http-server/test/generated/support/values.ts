@@ -84,6 +84,16 @@ const ALTERNATIVES = [
   ['cron', 'everyMs', 'at'],
 ];
 
+/** The kinds and fields of valid steps that random combinations of fields almost never produce. */
+const STEP_FORMS: readonly (readonly [string, readonly string[]])[] = [
+  ['run', ['error', 'reopen', 'attempt']],
+  ['run', ['error', 'retryInMs']],
+  ['run', ['error', 'exhausted']],
+  ['calls', ['error', 'unrelated']],
+  ['calls', ['children']],
+  ['run', ['started']],
+];
+
 /** The fields that hold messages back, use up leases or narrow a request. They are set less often, so that other features get traffic. */
 const OBSTACLES =
   /^(?:limits|rate|concurrency|keys|delayMs|deliverAt|ttlMs|backoff|deadRetention|onCopied|waitMs|olderThanMs|ids|settle)$/;
@@ -181,7 +191,8 @@ export class Values {
       ] as const;
     });
     const record = fc.record(Object.fromEntries(fields), { noNullPrototype: true });
-    if (all.includes('reopen')) return record.map(withValidReopening);
+    if (all.includes('reopen'))
+      return fc.tuple(record, fc.nat(STEP_FORMS.length)).map((each) => withValidForm(...each));
     if (group.length === 0) return record;
     return fc
       .tuple(record, fc.constantFrom(group[0], ...group))
@@ -228,11 +239,14 @@ export class Values {
   }
 }
 
-/** Turns some failures of a step into reports that reopen it. Few random combinations of its fields allow that. */
-function withValidReopening(step: Record<string, unknown>): Record<string, unknown> {
-  const { name, error, reopen, attempt = 1, exhausted } = step;
-  const reopens = reopen !== undefined && error !== undefined && exhausted === undefined;
-  return reopens ? { name, kind: 'run', error, reopen, attempt } : step;
+/** Reduces a step to the first form from `index` on whose fields it has. The last index leaves the step unchanged. */
+function withValidForm(step: Record<string, unknown>, index: number): Record<string, unknown> {
+  const form = STEP_FORMS.slice(index).find(([, fields]) =>
+    fields.every((field) => step[field] !== undefined),
+  );
+  if (form === undefined) return step;
+  const [kind, fields] = form;
+  return { ...Object.fromEntries(['name', ...fields].map((field) => [field, step[field]])), kind };
 }
 
 /** Returns the bounds of a number, and a few ordinary values for its unit. */
