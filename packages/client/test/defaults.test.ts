@@ -49,12 +49,16 @@ describe('A client', () => {
     },
   );
 
-  it('does not take a routing key for the options of a subscription', async () => {
-    await using node = await startRefusing();
-    await using client = connect(node.url);
-    const error = await errorOf(client.topics.subscribe('t', 's', 'orders.*' as never));
-    expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
-  });
+  it.each<[unknown]>([['orders.*'], [[]], [['orders.*']]])(
+    'does not take %j for the options of a subscription',
+    async (keys) => {
+      await using node = await startRefusing();
+      await using client = connect(node.url);
+      const error = await errorOf(client.topics.subscribe('t', 's', keys as never));
+      expect([error.code, node.seen]).toEqual(['invalid-parameter', []]);
+      expect(error.message).toContain('topics.subscribe(topic, source, { filter })');
+    },
+  );
 
   it.each<[object, (client: RrmqClient, options: never) => Promise<unknown>]>([
     [{ state: 'dead', dryRun: true }, ({ topics }, options) => topics.purge('t', options)],
