@@ -58,7 +58,7 @@ def settle(jobs: Sequence[Any], plan: Json) -> list[Any]:
     return [job for job in jobs if job.id not in methods]
 
 
-def end(ending: str) -> object:
+def end(ending: str, ids: list[str]) -> object:
     errors = {
         "throws": RuntimeError("The batch failed."),
         "throws-reject": rrmq.Reject("The batch failed."),
@@ -73,7 +73,18 @@ def end(ending: str) -> object:
         "returns-failures": [None, errors["throws-reject"]],
         "returns-nested-failures": [[None], [errors["throws"]]],
         "returns-unfinished": [Future()],
-        "returns-data": [{"status": "rejected", "order": 7}],
+        "returns-data": [
+            {"status": "rejected", "order": 7},
+            {"id": "7", "status": "failed"},
+            {"batchItemFailures": []},
+        ],
+        "lists-last-item": {"batchItemFailures": [{"itemIdentifier": ids[-1]}]},
+        "lists-unknown-item": {"batchItemFailures": [{}]},
+        "lists-last-as-failed": [{"id": ids[-1], "status": "failed"}],
+        "lists-last-as-dead": [{"id": ids[-1], "status": "deadletter"}],
+        "lists-second-in-both-forms": [
+            {"id": id, "status": "failed", "batchItemFailures": [{"itemIdentifier": id}]} for id in ids[1:2]
+        ],
     }.get(ending)
 
 
@@ -84,7 +95,7 @@ def start(client: Any, request: Json) -> Any:
         time.sleep(plan.get("workMs", 0) / 1000)
         while plan.get("ending") == "hangs" and not all(job.cancelled for job in unsettled):
             time.sleep(0.005)
-        return end(plan.get("ending", ""))
+        return end(plan.get("ending", ""), [job.id for job in jobs])
 
     async def handle_async(jobs: list[rrmq.AsyncBatchJob[Any]]) -> object:
         try:
@@ -96,7 +107,7 @@ def start(client: Any, request: Json) -> Any:
         except asyncio.CancelledError:
             # Even a handler that swallows its cancellation must not complete its jobs.
             return None
-        return end(plan.get("ending", ""))
+        return end(plan.get("ending", ""), [job.id for job in jobs])
 
     given = request["options"]
     slots = given.pop("slots", None)

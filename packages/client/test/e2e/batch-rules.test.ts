@@ -143,6 +143,11 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       ['returns-error', 'delayed 1'],
       ['returns-failures', 'delayed 1'],
       ['returns-nested-failures', 'delayed 1'],
+      ['lists-last-item', 'delayed 1'],
+      ['lists-unknown-item', 'delayed 1'],
+      ['lists-last-as-failed', 'delayed 1'],
+      ['lists-last-as-dead', 'delayed 1'],
+      ['lists-second-in-both-forms', 'completed 0'],
       ['returns-unfinished', 'dead 0'],
       ['hangs', 'delayed 1'],
     ])('after the ending "%s" are "%s"', async (ending, outcome) => {

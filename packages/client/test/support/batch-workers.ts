@@ -43,8 +43,20 @@ const ENDINGS = {
   'returns-failures': () => [undefined, new Reject(FAILURE)],
   'returns-nested-failures': () => [[undefined], [new Error(FAILURE)]],
   'returns-unfinished': () => [new Promise(() => undefined)],
-  'returns-data': () => [{ status: 'rejected', order: 7 }],
-};
+  'returns-data': () => [
+    { status: 'rejected', order: 7 },
+    { id: '7', status: 'failed' },
+    { batchItemFailures: [] },
+  ],
+  'lists-last-item': (ids) => ({ batchItemFailures: [{ itemIdentifier: ids.at(-1) }] }),
+  'lists-unknown-item': () => ({ batchItemFailures: [{}] }),
+  'lists-last-as-failed': (ids) => [{ id: ids.at(-1), status: 'failed' }],
+  'lists-last-as-dead': (ids) => [{ id: ids.at(-1), status: 'deadletter' }],
+  'lists-second-in-both-forms': ([, id]) => [
+    { id, status: 'failed' },
+    { batchItemFailures: [{ itemIdentifier: id }] },
+  ],
+} satisfies Record<string, (ids: readonly string[]) => unknown>;
 
 export type Ending = keyof typeof ENDINGS;
 
@@ -110,7 +122,7 @@ class LocalHost implements BatchHost {
       await sleep(workMs);
       for (const { id, signal } of ending === 'hangs' ? jobs : [])
         if (!(id in settle || signal.aborted)) await once(signal, 'abort');
-      return ENDINGS[ending]();
+      return ENDINGS[ending](jobs.map(({ id }) => id));
     };
     const { slots, isSingle = false, ...others } = options;
     const all = {

@@ -15,14 +15,14 @@ _COLLECTIONS = (list, tuple, set, dict)
 
 
 def _list_entries(value: Iterable[object]) -> Iterator[object]:
-    """Includes the entries of nested collections, such as one for each chunk of jobs."""
+    """Yields a collection and everything in it, including nested ones, such as one for each chunk of jobs."""
     collections = [value]
+    yield value
     seen = {id(value)}
     for collection in collections:
         for entry in collection.values() if isinstance(collection, dict) else collection:
-            if not isinstance(entry, _COLLECTIONS):
-                yield entry
-            elif id(entry) not in seen:
+            yield entry
+            if isinstance(entry, _COLLECTIONS) and id(entry) not in seen:
                 seen.add(id(entry))
                 collections.append(entry)
 
@@ -31,6 +31,27 @@ def _find_failure(entry: object) -> BaseException | None:
     if isinstance(entry, Future | asyncio.Future) and entry.done():
         return asyncio.CancelledError() if entry.cancelled() else entry.exception()
     return entry if isinstance(entry, BaseException) else None
+
+
+def _find_failed_job(entry: object, unsettled: set[str], settled: set[str]) -> Exception | None:
+    """Finds a failure that is reported in the form of AWS Lambda or pg-boss, unless its job is settled.
+
+    The application's own rows can have a status too, so a status counts only beside the ID of a job.
+    """
+    if not isinstance(entry, dict):
+        return None
+    items = entry.get("batchItemFailures")
+    if isinstance(items, list) and any(_read_text(item, "itemIdentifier") not in settled for item in items):
+        return RuntimeError("A job is listed in batchItemFailures.")
+    status = _read_text(entry, "status")
+    if status in ("failed", "deadletter") and _read_text(entry, "id") in unsettled:
+        return RuntimeError(f'Job {entry["id"]} has the status "{status}".')
+    return None
+
+
+def _read_text(entry: object, name: str) -> str | None:
+    value = entry.get(name) if isinstance(entry, dict) else None
+    return value if isinstance(value, str) else None
 
 
 def check_returned(value: object, jobs: Sequence[BaseBatchJob[Any]]) -> None:
@@ -42,9 +63,15 @@ def check_returned(value: object, jobs: Sequence[BaseBatchJob[Any]]) -> None:
         unwrap(require_finished(value))
         return
     entries = [(each, _find_failure(each)) for each in _list_entries(value)]
-    require_finished([each for each, failure in entries if failure is None])
-    cause = next((failure for _, failure in entries if failure is not None), None)
-    if cause is not None and any(job._is_open or job._may_ack_late for job in jobs):
+    require_finished(
+        [each for each, failure in entries if failure is None and not isinstance(each, _COLLECTIONS)]
+    )
+    unsettled = {job.id for job in jobs if job._is_open or job._may_ack_late}
+    settled = {job.id for job in jobs} - unsettled
+    failures = [failure for _, failure in entries]
+    failures += [_find_failed_job(each, unsettled, settled) for each, _ in entries]
+    cause = next((failure for failure in failures if failure is not None), None)
+    if cause is not None and unsettled:
         raise RuntimeError(
             f"{summarize(cause).removesuffix('.') or type(cause).__name__}. The batch handler returned a "
             f"{type(value).__name__} that contains this failure, so all of its unsettled jobs failed. "
