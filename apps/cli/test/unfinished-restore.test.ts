@@ -57,3 +57,33 @@ it('ends the problem of a restore with explicit pauses, but not with rrmq apply'
   expect((await topics.get('reports')).paused).toEqual({ publishing: false, receiving: true });
   expect((await schedules.get('daily')).paused).toBe(true);
 });
+
+it('asks on a terminal before a pause replaces the pause of a restore', async () => {
+  await using own = await RealNodes.start();
+  const { topics } = own.client;
+  const backup = join(folder, 'b.backup');
+  const names = ['orders', 'mails'];
+  for (const name of names) await topics.create(name);
+  await own.run(['backup', 'save', backup]);
+  for (const name of names) await topics.delete(name);
+  await own.run(['backup', 'restore', backup]);
+  const pause = (answer: string, ...args: string[]) =>
+    own.run(['topic', 'pause', ...args], {
+      isTerminal: true,
+      isStdinTerminal: true,
+      stdin: [`${answer}\n`],
+    });
+  const unasked = { code: 0, err: '' };
+
+  const question = expect.stringContaining('send lost signals first');
+  for (const flags of [[], ['--both'], ['--only', 'receiving']])
+    expect(await pause('n', 'orders', ...flags)).toMatchObject({ code: 1, err: question });
+  expect(await pause('n', 'orders', '--only', 'publishing')).toMatchObject(unasked);
+  expect(await pause('n', 'orders', '--key', 'acme')).toMatchObject(unasked);
+  expect((await topics.get('orders')).paused.byRestore).toBe(true);
+
+  expect(await pause('y', 'orders')).toMatchObject({ code: 0, err: question });
+  expect(await pause('n', 'mails', '--yes')).toMatchObject(unasked);
+  for (const name of names) expect((await topics.get(name)).paused.byRestore).toBeUndefined();
+  expect(await pause('n', 'orders')).toMatchObject(unasked);
+});

@@ -155,7 +155,7 @@ async function redriveMatching(
   if (!dryRun && result.changed === 0 && result.stranded !== undefined) throw onlyBlocked();
 }
 
-/** Returns the prompt for a user at a terminal. A retry loses no job that it selects, so scripts need no --yes. */
+/** Returns the prompt for a user at a terminal. It is for commands that delete no job, so scripts need no --yes. */
 export function confirmOnTerminal({ io, output }: Session, { yes }: { readonly yes?: true }) {
   const asks = !yes && output.isInteractive && io.isTerminal.stdin && io.isTerminal.stderr;
   return asks ? (question: string) => confirm(io, question) : undefined;

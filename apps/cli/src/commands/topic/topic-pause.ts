@@ -2,8 +2,14 @@ import type { PauseOptions, TopicInfo } from '@rrmq/client';
 import { Option } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
 import type { Facts, Output } from '../../output.ts';
+import type { Session } from '../../session.ts';
+import { confirmOnTerminal } from '../bulk/redrive.ts';
 
 type Paused = TopicInfo['paused'];
+
+interface Options extends PauseOptions {
+  readonly yes?: true;
+}
 
 const SIDES = ['publishing', 'receiving'] as const;
 
@@ -19,17 +25,32 @@ export function addPause(topic: RrmqCommand): void {
         'Only pause the delivery of this key (default: the whole topic)',
       ).conflicts(['only', 'both']),
     )
+    .option('--yes', 'Skip the confirmation prompt for a topic that a restore has paused')
     .details(`
 By default, workers get no jobs, while producers and schedules keep adding them.
 If publishing is paused, the topic refuses new jobs, including scheduled runs.
+
+A pause of receiving replaces the pause of a restore, which ends overdue sleeps
+and signal timeouts. On a terminal, the command asks for confirmation first.
 
 Examples:
   $ rrmq topic pause orders
   $ rrmq topic pause orders --both
   $ rrmq topic pause orders --key acme`)
-    .runConnected(async ({ client, output, call }, name: string, options: PauseOptions) =>
-      showPaused(output, await client.topics.pause(name, { ...call, ...options })),
+    .runConnected(pause);
+}
+
+async function pause(session: Session, name: string, options: Options): Promise<void> {
+  const { client, output, call } = session;
+  const { yes: _, ...selection } = options;
+  const pausesReceiving = options.key === undefined && options.only !== 'publishing';
+  const confirm = pausesReceiving ? confirmOnTerminal(session, options) : undefined;
+  if (confirm !== undefined && (await client.topics.get(name, call)).paused.byRestore) {
+    await confirm(
+      `A restore has already paused topic "${name}". Replacing that pause ends overdue sleeps and signal timeouts, so send lost signals first. Replace it now?`,
     );
+  }
+  await showPaused(output, await client.topics.pause(name, { ...call, ...selection }));
 }
 
 export function addResume(topic: RrmqCommand): void {
