@@ -715,6 +715,18 @@ tests:
           - labels: '{alertname="RRMQBackupMisplaced",job="t"}'
             value: 1
 
+  - name: an invalid secret is reported
+    interval: 1m
+    input_series:
+      - series: rrmq_problems{job="q",instance="a",kind="secret-invalid",severity="warning"}
+        values: 1x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - labels: '{alertname="RRMQSecretInvalid",job="q"}'
+            value: 1
+
   - name: an expiring token pages only if it is used, and a failing webhook always does
     interval: 1m
     input_series:

@@ -6,6 +6,7 @@
 #   disk-slow: RRMQDiskSlow, RRMQDiskHung
 #   node-down: RRMQVoterUnreachable, RRMQStandbyUnreachable
 #   data-damaged: RRMQDataDamaged
+#   secret-invalid: RRMQSecretInvalid
 #   certificate-expiring: RRMQCertificateExpiring, RRMQCertificateAlmostExpired
 #   token-expiring: RRMQTokenExpiring, RRMQUsedTokenExpiring
 #   backup-failing: RRMQBackupFailing, RRMQBackupOverdue
@@ -165,6 +166,14 @@ groups:
         annotations:
           summary: A TLS certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: Renew the certificate now, because clients, peers and Prometheus cannot connect after it expires. A depth above 0 means the certificate of a CA.
+
+      - alert: RRMQSecretInvalid
+        expr: max by (job) (max_over_time(rrmq_problems{kind="secret-invalid"}[1m]))
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A node of cluster {{ $labels.job }} has an invalid secret or TLS file.
+          description: Correct the file before you restart the node, which still uses the previous value. Run `rrmq problems` to see which node it is.
 
       - alert: RRMQBackupFailing
         expr: max by (job) (max_over_time(rrmq_problems{kind="backup-failing"}[1m]))

@@ -1,4 +1,4 @@
-import { renameSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { until } from '@rrmq/test-support/until';
@@ -17,6 +17,7 @@ let renewal: SecretReloader;
 let settings: SecretSettings;
 let renewed: Secrets[];
 let lines: string[];
+let hasInvalidSecret: boolean | undefined;
 let [first, second]: { readonly key: string; readonly cert: string }[] = [];
 
 beforeAll(async () => {
@@ -32,6 +33,7 @@ beforeAll(async () => {
 beforeEach(() => {
   folder = new TempFolder();
   [renewed, lines] = [[], []];
+  hasInvalidSecret = undefined;
   write('key', first?.key);
   write('cert', first?.cert);
   write('token', 'token-of-the-operators');
@@ -65,6 +67,7 @@ function start(): void {
     secrets,
     logger,
     renew: (found) => void renewed.push(found),
+    onReload: (isInvalid) => void (hasInvalidSecret = isInvalid),
   });
 }
 
@@ -110,6 +113,7 @@ describe('secret and certificate files', () => {
     renewal.reload();
     expect(renewed).toEqual([]);
     expect(lines).toEqual([expect.stringMatching(`secrets-kept.*${text}`)]);
+    expect(hasInvalidSecret).toBe(true);
   });
 
   it('switch to an early replacement once it is valid', async () => {
@@ -127,6 +131,24 @@ describe('secret and certificate files', () => {
     install(valid);
     renewal.reload();
     expect(renewed[0]?.tls?.cert).toBe(valid.cert);
+  });
+
+  it.each(['token', 'key', 'cert'])('are reported as invalid until the %s is put back', (name) => {
+    start();
+    const previous = readFileSync(folder.file(name), 'utf8');
+    write(name, 'short');
+    renewal.reload();
+    expect(hasInvalidSecret).toBe(true);
+    write(name, previous);
+    renewal.reload();
+    expect(hasInvalidSecret).toBe(false);
+  });
+
+  it('are not reported as invalid if they are not configured', () => {
+    settings = { ...settings, clusterSecret: undefined, tls: undefined };
+    start();
+    renewal.reload();
+    expect(hasInvalidSecret).toBe(false);
   });
 
   it('are not reapplied when their contents are unchanged', () => {

@@ -226,6 +226,8 @@ interface SecretReloaderOptions {
   readonly logger: Logger;
   /** Applies the reloaded secrets. */
   readonly renew: (secrets: Secrets) => void;
+  /** Called after every reload, even if no value has changed. */
+  readonly onReload: (hasInvalidSecret: boolean) => void;
 }
 
 /**
@@ -249,13 +251,16 @@ export class SecretReloader {
 
   /** Rereads all files and applies any changes. */
   reload(): void {
-    const { logger, renew } = this.#options;
+    const { settings, logger, renew, onReload } = this.#options;
+    let hasInvalidSecret = false;
     const names = (['clusterSecret', 'adminToken', 'tls'] as const).filter((name) => {
       const found = this.#read(name);
+      if (found === undefined && settings[name] !== undefined) hasInvalidSecret = true;
       if (found === undefined || isDeepStrictEqual(found, this.#secrets[name])) return false;
       this.#secrets = { ...this.#secrets, [name]: found };
       return true;
     });
+    onReload(hasInvalidSecret);
     if (names.length === 0) return;
     renew(this.#secrets);
     const what = names.map((name) => NAMES[name]).join(' and ');

@@ -39,6 +39,22 @@ it('the certificates of all nodes are reported until they are renewed', async ()
   expect(await readChecks()).not.toContain('expires at');
 });
 
+it('an invalid key is a problem on the leader and on a follower, until it is corrected', async () => {
+  await using cluster = await TestCluster.plan(2);
+  const ca = await issue('ca', -400, 3000);
+  const valid = await issue('node', -1, 364, ca);
+  const nodes = cluster.indexes.map((i) => cluster.spawn(i, install(cluster, i, valid, ca)));
+  for (const node of nodes) await node.logged('listening');
+  await using client = connect(urlOf(cluster), { ca: ca.cert });
+  const countProblems = async (): Promise<number> =>
+    (await client.problems()).problems.filter(({ kind }) => kind === 'secret-invalid').length;
+
+  for (const i of cluster.indexes) install(cluster, i, { ...valid, key: 'not a key' }, ca);
+  await until('a problem for each node', async () => (await countProblems()) === 2);
+  for (const i of cluster.indexes) install(cluster, i, valid, ca);
+  await until('the problems to end', async () => (await countProblems()) === 0);
+});
+
 it('a new node says that its certificate lacks its name, until that is fixed', async () => {
   await using cluster = await TestCluster.plan(1);
   const ca = await issue('ca', -400, 3000);

@@ -103,6 +103,7 @@ export const PROBLEM_KINDS = [
   'started-empty',
   'restore-unfinished',
   'restore-from-set',
+  'secret-invalid',
   'certificate-expiring',
   'token-expiring',
   'backup-failing',

@@ -17,6 +17,7 @@ export function describeRecovery({ fields, variant, subject }: Problem): string 
     'started-empty': 'A backup has been restored on the server that started empty.',
     'restore-unfinished': 'Nothing is paused because of the restore any longer.',
     'restore-from-set': `A leftover --restore-from is no longer reported for ${node}.`,
+    'secret-invalid': `An invalid secret or TLS file is no longer reported for ${node}.`,
     'certificate-expiring': `The certificates of ${node} no longer need renewal.`,
     'token-expiring': `${subject} is no longer watched, because it was revoked or has been expired for a week.`,
     'backup-failing':

@@ -15,6 +15,7 @@ const POLL_MS = 5000;
 /** What a node says about itself in `/readyz?verbose`. */
 interface NodeReport extends DiskReport {
   readonly certificates: readonly CertificateReport[];
+  readonly hasInvalidSecret: boolean;
   readonly data: DataReport;
   /** See `TokenUses.report`. */
   readonly usedTokens?: readonly unknown[];
@@ -27,6 +28,7 @@ interface NodeReportsOptions {
   readonly info: {
     readonly askReadiness?: (address: NodeAddress) => Promise<unknown>;
     readonly certificates?: () => readonly CertificateReport[];
+    readonly hasInvalidSecret?: () => boolean;
     readonly data?: () => DataReport;
     readonly lowDiskBytes?: () => number;
     readonly restoreFrom?: RestoreSetting | undefined;
@@ -63,6 +65,7 @@ export class NodeReports {
     return {
       ...this.ofOwnDisk(),
       certificates: info.certificates?.() ?? [],
+      hasInvalidSecret: info.hasInvalidSecret?.() === true,
       data: info.data?.() ?? {},
       ...guard.uses.report(),
       restoreFrom: info.restoreFrom,
@@ -97,6 +100,7 @@ export class NodeReports {
 const parseReport = (body: object): NodeReport => ({
   ...toDiskReport(('disk' in body && body.disk) || {}),
   certificates: toCertificateReports('certificates' in body && body.certificates),
+  hasInvalidSecret: 'hasInvalidSecret' in body && body.hasInvalidSecret === true,
   data: toDataReport('data' in body && body.data),
   usedTokens: 'usedTokens' in body && Array.isArray(body.usedTokens) ? body.usedTokens : [],
   restoreFrom: RESTORE_SETTINGS.find((each) => 'restoreFrom' in body && body.restoreFrom === each),

@@ -29,6 +29,9 @@ const WEBHOOK_GRACE_MS = 15 * 60_000;
 const SLOW_DISK_ADVICE =
   'Check whether the volume is detached, throttled or shared with a busy program. Do not restart nodes while most of them are slow.';
 
+const INVALID_SECRET_ADVICE =
+  'Search the log of the node for "secrets-kept", which names the file and the reason. Correct that file before you restart the node. Under systemd, also run "systemctl reload rrmq".';
+
 /** Returns what the leader knows about the nodes, and whether their disks keep a quorum from writing normally. */
 export function* findNodeFaults(
   node: ServingNode,
@@ -77,6 +80,20 @@ export function* findNodeFaults(
         title: () => expiry.summary,
         advice: RENEWAL_ADVICE,
       });
+    if (report.hasInvalidSecret) {
+      const title: Title = (tense) =>
+        `Node ${id} ${tense('has', 'had')} an invalid secret or TLS file. It ${tense('uses', 'used')} the previous value, which a restart would lose.`;
+      add(
+        {
+          kind: 'secret-invalid',
+          severity: 'warning',
+          ...entitle(title),
+          advice: INVALID_SECRET_ADVICE,
+        },
+        // A key and its certificate do not match until both have been replaced.
+        { graceMs: BRIEF_MS },
+      );
+    }
     const damage = describeDamage(id, report.data);
     if (damage !== undefined)
       add({

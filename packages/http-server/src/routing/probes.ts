@@ -125,6 +125,7 @@ function readiness(
     data: info.data?.(),
     restoreFrom: info.restoreFrom,
     ...(certificates.length > 0 && { certificates }),
+    ...(info.hasInvalidSecret?.() === true && { hasInvalidSecret: true }),
   };
   return jsonReply(body.ready ? 200 : 503, { ...body, ...details });
 }
