@@ -65,7 +65,7 @@ export async function* receiveBatches(
       else if (untilEmpty) {
         const { active, upcoming } = await countJobs(session, name);
         if (active === 0 && (upcoming === 0 || hasWaitedLongest)) return;
-        // One full wait lets a retry with a short backoff run.
+        // One full wait lets a retry with a short backoff, or the next job of a redrive, run.
         if (active === 0) waitMs = waitMsMax;
       }
     } catch (error) {
@@ -84,9 +84,10 @@ async function countJobs(
   { client, call }: Session,
   topic: string,
 ): Promise<Record<'active' | 'upcoming', number>> {
-  const { stats } = await client.topics.get(topic, call);
+  const { stats, redrive } = await client.topics.get(topic, call);
   const { ready, leased, delayed, waitingMessages = 0 } = stats;
-  return { active: ready + leased, upcoming: delayed + waitingMessages };
+  const returning = redrive?.to === topic ? redrive.remaining : 0;
+  return { active: ready + leased, upcoming: delayed + waitingMessages + returning };
 }
 
 /** Writes a log line to standard error. */

@@ -394,17 +394,23 @@ describe('rrmq consume', () => {
 });
 
 describe('--until-empty', () => {
+  /** Starts the proxy, and collects the `waitMs` of each receive request that passes through it. */
+  async function recordWaits(proxy: TestProxy): Promise<unknown[]> {
+    const waits: unknown[] = [];
+    proxy.intercept = async ({ path, body, forward, respond }) => {
+      if (path.endsWith('/receive'))
+        waits.push((JSON.parse(String(body)) as { waitMs: number }).waitMs);
+      await respond(await forward());
+    };
+    await proxy.listen();
+    return waits;
+  }
+
   it.each(['consume', 'work', 'forward'])(
     'does not make %s wait for an empty topic',
     async (command) => {
       using proxy = new TestProxy(real.url);
-      const waits: unknown[] = [];
-      proxy.intercept = async ({ path, body, forward, respond }) => {
-        if (path.endsWith('/receive'))
-          waits.push((JSON.parse(String(body)) as { waitMs: number }).waitMs);
-        await respond(await forward());
-      };
-      await proxy.listen();
+      const waits = await recordWaits(proxy);
       const env = { ...inPipe.env, RRMQ_WEBHOOK_SECRET: `whsec_${'A'.repeat(44)}` };
       const rest = { work: ['--', 'true'], forward: [`${proxy.url}/hook`] }[command] ?? [];
       const args = [command, topic.name, '--until-empty', ...rest];
@@ -415,6 +421,18 @@ describe('--until-empty', () => {
       expect(waits).toEqual([0]);
     },
   );
+
+  it('waits for the next job of a running redrive, but not for a redrive that is stuck', async () => {
+    await publish('failed', 'also failed');
+    for (const delivery of await topic.receive({ max: 2 })) await delivery.reject();
+    await real.client.topics.pause(topic.name, { only: 'publishing' });
+    await topic.deadLetters.redrive({ ratePerSecond: 10 });
+    using proxy = new TestProxy(real.url);
+    const waits = await recordWaits(proxy);
+    const args = ['consume', topic.name, '--until-empty'];
+    expect(await real.run(args, { url: proxy.url })).toMatchObject({ code: 0, out: '' });
+    expect(waits).toEqual([0, 500]);
+  });
 
   it('runs the retries that have a short backoff, but does not wait for later jobs', async () => {
     await real.client.topics.update(topic.name, { backoff: { initialMs: 200 } });
