@@ -3,6 +3,8 @@ import type * as nodeBackup from '../src/admin/backup.ts';
 import type * as webBackup from '../src/admin/backup.web.ts';
 import type * as nodeSchemas from '../src/common/api-schemas.ts';
 import type * as webSchemas from '../src/common/api-schemas.web.ts';
+import type * as nodeHints from '../src/common/certificate-hints.ts';
+import type * as webHints from '../src/common/certificate-hints.web.ts';
 import type * as nodeThread from '../src/consuming/leases/lease-thread.ts';
 import type * as webThread from '../src/consuming/leases/lease-thread.web.ts';
 import type * as nodeIsolation from '../src/consuming/running/isolation.ts';
@@ -40,6 +42,7 @@ type Routes<Table> = { [Name in keyof Table]: Omit<Table[Name], 'replies'> };
   | Replaces<nodeThread.LeaseThread, webThread.LeaseThread>
   | Replaces<nodeThread.SharedLeaseTable, webThread.SharedLeaseTable>
   | Replaces<Omit<typeof nodeIsolation.isolation, 'enqueue'>, typeof webIsolation.isolation>
+  | Replaces<typeof nodeHints, typeof webHints>
   | Replaces<typeof nodeNetwork, typeof webNetwork>
   | Replaces<typeof nodeEnvProxy, typeof webEnvProxy>
   | Replaces<typeof nodeBytes, typeof webBytes>

@@ -1,5 +1,6 @@
 import type { ErrorCode, Outcome, ProblemCode } from '@rrmq/contract';
 import { codeOf, withPeriod } from '@rrmq/contract/internal';
+import { findCertificateHint } from './certificate-hints.ts';
 
 export { withPeriod as asSentence };
 
@@ -187,7 +188,6 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   'admin-token-required': 'In the SDK, pass the admin token to connect() as adminToken.',
   timeout: 'Check that the nodes are running and not overloaded, or increase timeoutMs.',
   'connection-lost': 'Check the node, the network and any proxy in between.',
-  'untrusted-certificate': 'Pass the certificate of the issuing CA to connect() as ca.',
   unreachable: 'Check that the cluster is running and that the URLs are correct.',
   'lease-lost':
     'The job may be delivered again. Use a longer leaseMs, or extend the lease before it expires.',
@@ -197,22 +197,13 @@ const hints: Readonly<Partial<Record<RrmqErrorCode, string>>> = {
   closed: 'Create a new client with connect().',
 };
 
-/** Advice for certificate errors that the `ca` option cannot fix, by Node.js error code. */
-const certificateHints: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: 'Renew the certificate, or check the system clock.',
-  CERT_NOT_YET_VALID: 'Check the system clock.',
-  CERT_REVOKED: 'Replace the certificate.',
-  ERR_TLS_CERT_ALTNAME_INVALID: 'Connect using a host name that the certificate lists.',
-  HOSTNAME_MISMATCH: 'Connect using a host name that the certificate lists.',
-};
-
 /** Matches the URLs at which a development cluster can listen. */
 const LOCAL_URL = /^http:\/\/(?:localhost|127\.0\.0\.1|\[::1\]):/;
 
 function withHint(reason: string, { code, cause, url = '' }: RrmqErrorDetails): string {
   if (code === 'unreachable' && LOCAL_URL.test(url))
     return `${withPeriod(reason)} Check the URLs, or start a local cluster with \`rrmq dev\`.`;
-  const hint = certificateHints[codeOf(cause) ?? ''] ?? hints[code];
+  const hint = findCertificateHint(code, cause) ?? hints[code];
   return hint === undefined ? reason : `${withPeriod(reason)} ${hint}`;
 }
 

@@ -62,6 +62,9 @@ export function watchPromises(onSettled: (promise: Promise<unknown>) => void): (
  */
 export const HAS_SOCKETS: boolean = true;
 
+/** Whether a thread extends the leases of a blocked event loop. The web build omits the code that this constant guards. */
+export const HAS_LEASE_THREAD: boolean = true;
+
 /** Maximum number of concurrent requests that wait for a job. Each takes one of the node's connections. */
 export const LONG_POLLS_MAX: number = 128;
 

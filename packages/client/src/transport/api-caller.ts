@@ -304,6 +304,7 @@ export class ApiCaller {
 
   /** Returns to ordinary polls for a while, because a proxy that mishandles interim responses looks like a dead connection. */
   #pauseHolds(): void {
+    if (!HAS_SOCKETS) return;
     // Concurrent requests time out together.
     if (performance.now() < this.#holdsResumeMs) return;
     this.#holdsResumeMs = performance.now() + this.#holdPauseMs;

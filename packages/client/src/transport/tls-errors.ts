@@ -54,13 +54,13 @@ export function handshakeFailure(cause: unknown, url: string): RrmqError | undef
  * connected before, a bad certificate is an outage that ends when the certificate is replaced.
  */
 export function allowCertificateRetry(error: RrmqError): RrmqError {
-  if (error.code !== 'untrusted-certificate') return error;
+  if (!HAS_SOCKETS || error.code !== 'untrusted-certificate') return error;
   return amended(error, error.reason, { retryable: true });
 }
 
 /** Returns whether an error is a TLS failure that requires a configuration change. */
 export function isHandshakeFailure(reason: unknown): reason is RrmqError {
-  if (!(reason instanceof RrmqError)) return false;
+  if (!HAS_SOCKETS || !(reason instanceof RrmqError)) return false;
   return reason.code === 'untrusted-certificate' || reason.code === 'wrong-scheme';
 }
 
