@@ -24,17 +24,18 @@ async function beginReceive(
   port: number,
   ca?: string,
   Connection = 'close',
+  { topic, max } = { topic: 'orders', max: 2 },
 ): Promise<IncomingMessage> {
   const outgoing = (ca === undefined ? request : requestTls)({
     host: '127.0.0.1',
     port,
     ca,
     method: 'POST',
-    path: '/v1/topics/orders/receive',
+    path: `/v1/topics/${topic}/receive`,
     headers: { 'Content-Type': 'application/json', Prefer: 'return=minimal', Connection },
     agent: false,
   });
-  outgoing.end(JSON.stringify({ leaseMs: LEASE_MS, max: 2 }));
+  outgoing.end(JSON.stringify({ leaseMs: LEASE_MS, max }));
   const [answer] = (await once(outgoing, 'response')) as [IncomingMessage];
   // Node.js 26 reports a connection that the server resets on the request too.
   outgoing.on('error', () => undefined);
@@ -207,6 +208,37 @@ describe('the leases of a response in transit', () => {
     const { messages } = await calls.receive({ max: 1 }, { [headers.idempotencyKey]: 'k' });
     expect(messages).toMatchObject([{ deliveries: 1 }]);
     expect(statsOf(calls)).toMatchObject({ leased: 1, failed: 0 });
+  });
+});
+
+describe.each([
+  ['HTTP', undefined],
+  ['HTTPS', testCertificate],
+])('a receive over %s while the send budget is full', (_protocol, cert) => {
+  const HUGE_BYTES = 8_000_000;
+
+  it.each([
+    ['releases a job that is cut off', HUGE_BYTES, { leased: 0, ready: 101 }],
+    ['keeps a job leased if its response is complete', 20_000, { leased: 1, ready: 100 }],
+  ])('%s', async (_name, bytes, expected) => {
+    const tls = cert === undefined ? undefined : { key: testKey, cert };
+    await using node = await startNode({ unsentBytesMax: HUGE_BYTES }, { tls });
+    const { group } = node;
+    const job = (size: number) => ({ contentType: 'text/plain', body: 'x'.repeat(size) });
+    await group.run({ kind: 'create-topic', topic: 'mails' });
+    await group.run({ kind: 'create-topic', topic: 'orders' });
+    await group.publish('mails', [job(HUGE_BYTES)]);
+    // The small jobs lower the average size, from which the leader estimates the response.
+    await group.publish('orders', [job(bytes), ...Array.from({ length: 100 }, () => job(1))]);
+    const slow = await beginReceive(node.port, cert, 'keep-alive', { topic: 'mails', max: 1 });
+    const answer = await beginReceive(node.port, cert, 'keep-alive', { topic: 'orders', max: 1 });
+    const { socket } = answer.on('error', () => undefined).resume();
+    await until(() => socket.destroyed);
+    expect(answer.complete).toBe(bytes < HUGE_BYTES);
+    // This write commits after any release that the end of the connection has caused.
+    await group.run({ kind: 'create-topic', topic: 'other' });
+    expect(group.machine.stats('orders')).toMatchObject({ ...expected, failed: 0 });
+    slow.destroy();
   });
 });
 

@@ -209,6 +209,7 @@ export class Call implements DeadlineEntry {
     const body = typeof given === 'string' ? Buffer.from(given) : given;
     this.route.api.send(request, response, { status, head, body });
     if (request.socket.writableLength === 0 && response.writableLength === 0) return;
+    if (!node.sendBudget.canHold(body)) return node.responses.abort(request.socket);
     const release = node.sendBudget.hold(request.socket, body, this.deliveredTopic);
     if (release !== undefined) this.onDone(release);
     if (!(response instanceof FastHttpResponse)) endWhenIdle(response, node.limits.streamIdleMs);

@@ -144,6 +144,19 @@ export class ResponseTracker {
     return undefined;
   }
 
+  /**
+   * Closes a connection without waiting for its pending write. Closing it at once would leave no way to tell whether
+   * that write has completed, because Node.js reports that only later in this iteration of the event loop.
+   */
+  abort(socket: Socket): void {
+    setImmediate(() => {
+      if (socket.destroyed) return;
+      const tracked = this.#connections.get(socket);
+      if (tracked !== undefined) tracked.isBacklogged = socket.writableLength > 0;
+      socket.destroy();
+    });
+  }
+
   #trackedOf(socket: Socket, now: number): TrackedConnection {
     const known = this.#connections.get(socket);
     if (known !== undefined) return known;

@@ -41,13 +41,17 @@ export class SendBudget {
     );
   }
 
+  canHold(data: Data): boolean {
+    return this.#bytes < this.bytesMax || this.#writes.has(data);
+  }
+
   /**
    * Counts data that is being written, until the returned function is called or the connection closes. If the whole
    * budget is already in use, the connection is closed instead. `topic` is given if the data is a delivery.
    */
   hold(socket: Socket, data: Data, topic?: string): (() => void) | undefined {
     if (data.length < LARGE_RESPONSE_BYTES_MIN || socket.destroyed) return undefined;
-    if (this.#bytes >= this.bytesMax && !this.#writes.has(data)) return void socket.destroy();
+    if (!this.canHold(data)) return void socket.destroy();
     const releases = this.#releasesOf(socket);
     const release = (): void => {
       if (releases.delete(release)) this.#count(data, -1, topic);
