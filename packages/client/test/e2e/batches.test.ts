@@ -22,6 +22,7 @@ import {
 import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
 import { runModule } from '@rrmq/test-support/run-module';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 import * as z from 'zod';
 
@@ -842,11 +843,25 @@ describe('the limits of a topic', () => {
     const topic = await createTopic([0], { rate: { limit: 100, burst: 100, periodMs: HOUR_MS } });
     const finish = new AbortController();
     const finished = once(finish.signal, 'abort');
-    const busy = record(topic, { maxWaitMs: 50 }, () => finished);
-    await until('the partial batch runs', () => busy.batches.length === 1);
-    await topic.publishMany(numbers(5).map((body) => ({ body })));
-    const idle = record(topic, {});
+    using proxy = new TestProxy(queue.url);
+    const waits: number[] = [];
+    let openPolls = 0;
+    proxy.intercept = async ({ path, body, forward, respond }) => {
+      if (!path.endsWith('/receive')) return respond(await forward());
+      waits.push((JSON.parse(String(body)) as { waitMs: number }).waitMs);
+      openPolls += 1;
+      await respond(await forward());
+      openPolls -= 1;
+    };
+    await proxy.listen();
+    await using proxied = connect(proxy.url);
+    const busy = record(proxied.topic<number>('jobs'), { maxWaitMs: 400 }, () => finished);
     try {
+      // The server starts a wait when the request arrives, so the last poll can outlast the batch's wait by that latency.
+      await until('the partial batch runs', () => busy.batches.length === 1 && openPolls === 0);
+      expect(Math.max(...waits.slice(1))).toBeLessThanOrEqual(400);
+      await topic.publishMany(numbers(5).map((body) => ({ body })));
+      const idle = record(topic, {});
       await until('the idle worker has run the others', () => idle.batches.flat().length === 5);
     } finally {
       finish.abort();
