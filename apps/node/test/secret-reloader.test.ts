@@ -1,4 +1,5 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawn } from 'node:child_process';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { until } from '@rrmq/test-support/until';
@@ -148,6 +149,19 @@ describe('secret and certificate files', () => {
     settings = { ...settings, clusterSecret: undefined, tls: undefined };
     start();
     renewal.reload();
+    expect(hasInvalidSecret).toBe(false);
+  });
+
+  it.each(['token', 'key'])('are not read again if the %s comes from a pipe', (name) => {
+    start();
+    const pipe = folder.file(name);
+    rmSync(pipe);
+    execFileSync('mkfifo', ['-m', '600', pipe]);
+    // Without a writer, a read would block this test instead of failing it.
+    const writer = spawn('sh', ['-c', ': > "$0"', pipe]);
+    renewal.reload();
+    writer.kill();
+    expect(lines).toEqual([]);
     expect(hasInvalidSecret).toBe(false);
   });
 

@@ -1,9 +1,9 @@
 // Fits the garbage collector and the allocator to the memory budget. Node.js reads most of these
 // settings only when a process starts.
-import { statSync } from 'node:fs';
 import { setFlagsFromString } from 'node:v8';
 import { readManifest } from '../manifest.ts';
 import { startCollectingBuffers } from './buffer-collector.ts';
+import { isPipe } from './pipes.ts';
 import { IS_WINDOWS } from './platform.ts';
 
 /** From this budget on, the garbage of the usual settings fits. A 1 GB host reports a little more. */
@@ -81,13 +81,4 @@ function setChangeableFlags(flags: readonly string[]): void {
 function canRestart(inputs: readonly string[]): boolean {
   if (IS_WINDOWS || process.channel !== undefined || 'permission' in process) return false;
   return inputs.every((path) => !/^\/(?:dev|proc)\//.test(path) && !isPipe(path));
-}
-
-/** The contents of a pipe can be read only once. */
-function isPipe(path: string): boolean {
-  try {
-    return statSync(path).isFIFO();
-  } catch {
-    return false; // The code that reads the file reports the error.
-  }
 }

@@ -9,6 +9,7 @@ import { NOT_TEXT, decodePem, decodeText } from '@rrmq/contract/system';
 import type { Logger } from 'pino';
 import { warnOperator } from '../process/logger.ts';
 import { ExitCode, NodeFailure, systemErrorCode } from '../process/node-failure.ts';
+import { isPipe } from '../process/pipes.ts';
 import { IS_WINDOWS } from '../process/platform.ts';
 import { readValidity } from './certificate-chain.ts';
 import type { NamedFile, SecretSource, Settings, TlsPaths } from './settings.ts';
@@ -254,6 +255,8 @@ export class SecretReloader {
     const { settings, logger, renew, onReload } = this.#options;
     let hasInvalidSecret = false;
     const names = (['clusterSecret', 'adminToken', 'tls'] as const).filter((name) => {
+      // A second read would find a pipe empty, or block the node until a program writes to it.
+      if (filesOf({ ...NONE, [name]: settings[name] }).some(isPipe)) return false;
       const found = this.#read(name);
       if (found === undefined && settings[name] !== undefined) hasInvalidSecret = true;
       if (found === undefined || isDeepStrictEqual(found, this.#secrets[name])) return false;
