@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { pino } from 'pino';
 import { ExpiryLog, findExpiry, toCertificateReports } from '../src/observations/certificates.ts';
+import { JobCalls } from './support/job-calls.ts';
 import { startNode } from './support/node-under-test.ts';
 
 const DAY_MS = 86_400_000;
@@ -62,4 +63,13 @@ describe('a certificate', () => {
       problems: [{ kind: 'certificate-expiring', summary, severity: 'critical', node: 1 }],
     });
   });
+});
+
+it('an invalid file is not a problem during the few seconds of a rotation', async () => {
+  const info = { version: 'test', clusterId: 'c', clusterEpoch: 1, hasInvalidSecret: () => true };
+  await using calls = new JobCalls(await startNode({}, { node: info }));
+  const list = async () => (await calls.get('problems'))['problems'];
+  expect(await list()).toEqual([]);
+  await calls.advance(20_000);
+  expect(await list()).toMatchObject([{ kind: 'secret-invalid', severity: 'warning', node: 1 }]);
 });
