@@ -29,5 +29,6 @@ fi
 (while read -r _; do sync && echo 'guest: synced'; done) </dev/console &
 
 # The kernel's command line sets `preload` for the control. Emulation needs a long election timeout.
+# The test reaches the guest through a loopback port of the host, which the server takes for another machine.
 LD_PRELOAD="${preload:-}" exec /bin/node /app/node_modules/.bin/rrmq-node \
-  --peers 127.0.0.1:7001 --listen 0.0.0.0 --data-dir /data/rrmq --election-timeout-ms 1000
+  --peers 127.0.0.1:7001 --listen 0.0.0.0 --no-require-tokens --data-dir /data/rrmq --election-timeout-ms 1000
