@@ -60,6 +60,13 @@ describe('A client', () => {
     },
   );
 
+  it('pauses a topic if Array.map() passes an index as the options', async () => {
+    await using node = await startRefusing();
+    await using client = connect(node.url);
+    await errorOf(client.topics.pause('t', 0 as never));
+    expect(node.seen).toHaveLength(1);
+  });
+
   it.each<[object, (client: RrmqClient, options: never) => Promise<unknown>]>([
     [{ state: 'dead', dryRun: true }, ({ topics }, options) => topics.purge('t', options)],
     [
