@@ -159,9 +159,13 @@ describe('secret and certificate files', () => {
     execFileSync('mkfifo', ['-m', '600', pipe]);
     // Without a writer, a read would block this test instead of failing it.
     const writer = spawn('sh', ['-c', ': > "$0"', pipe]);
+    if (name === 'key') write('token', 'another-token-of-the-operators');
+    else install(second as Issued);
     renewal.reload();
     writer.kill();
-    expect(lines).toEqual([]);
+    expect(lines.map((line) => JSON.parse(line) as unknown)).toMatchObject([
+      { event: 'secrets-renewed', names: [name === 'key' ? 'adminToken' : 'tls'] },
+    ]);
     expect(hasInvalidSecret).toBe(false);
   });
 
