@@ -155,6 +155,24 @@ def test_a_changed_number_of_children_is_a_conflict() -> None:
         run_handler(handle, children={"cells": 1}, resume=True)
 
 
+def test_a_task_cannot_take_the_values_of_a_parameter_from_a_set(offline: rrmq.Topic) -> None:
+    @offline.task(name="assign")
+    def assign(user: str, code: str) -> str:
+        return user + code
+
+    def run(codes: Any) -> Any:
+        def handle(job: rrmq.Job) -> object:
+            with suppress(Exception):
+                return job.call_many("cells", assign, ["a", "b"], codes)
+            return "caught"
+
+        return run_handler(handle, children={offline: "done"}, max_failures=1)
+
+    refused = run({"x", "y"})
+    assert (refused.state, refused.children) == ("dead", []) and "sorted(ids)" in refused.reason
+    assert run(dict.fromkeys("xy").keys()).result == ["done", "done"]
+
+
 def test_the_iterator_of_the_bodies_can_make_durable_calls() -> None:
     def handle(job: rrmq.Job) -> object:
         pages = (job.step(f"upload:{at}", str, at) for at in range(3))

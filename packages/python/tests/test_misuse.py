@@ -43,6 +43,8 @@ def create_handler(mistake: Any, caught: list[Exception], *, is_async: bool) -> 
         (lambda job, _: job.call("b", "child", "welcome", 1), "job.call(step_name, topic, rrmq.Message(data"),
         (lambda job, _: job.call("b", "child", rrmq.Message(1, delay=1e9)), "A duration"),
         (lambda job, _: job.call_many("b", "child", "text"), "a list of bodies"),
+        (lambda job, _: job.call_many("b", "child", {"x", "y"}), "sorted(ids)"),
+        (lambda job, _: job.call_many("b", "child", frozenset()), "sorted(ids)"),
         (lambda job, _: job.call_many("b" * 129, "child", [1]), "1 to 128 bytes"),
         (lambda job, _: job.call_many("a", "child", [1]), "used twice"),
         (lambda job, _: job.call_many("b", "child", [1], inherit="key"), "True or False"),

@@ -206,6 +206,9 @@ class Job(BaseJob[Body]):
         With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
         They must have the same length, except for `itertools.repeat`, `cycle` and `count`.
 
+        A resumed handler must pass the same bodies in the same order, so compute them from the job's body or
+        from the result of a step. A set is refused, so pass `sorted(ids)`.
+
         The first child that fails permanently raises `JobFailed`. With `return_exceptions`, the call waits
         for every child, and returns a `JobFailed` in place of each missing result. `inherit` works as in
         `call`.

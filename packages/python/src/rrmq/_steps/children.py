@@ -80,13 +80,28 @@ def describe_children(
     """Parses the arguments of `job.call_many`. `columns` has the bodies, or the values of each parameter."""
     if not (given := to_child_task(topic)):
         refuse_extra(columns[1:], "job.call_many(step_name, topic, [data, data])")
-        check = partial(check_many, columns[0], options)
+        check = partial(_check_bodies, columns[0], options)
         return Children(name, topic, check, columns[0], options, inherit, return_exceptions)
     task = given.using(**options)
     for column in columns:
         check_many(column, task._overrides)
     calls = (task._to_child(args, {}) for args in zip_arguments(columns, "job.call_many()"))
-    return Children(name, task._topic_name, lambda: None, calls, {}, inherit, return_exceptions)
+    check = partial(_refuse_sets, *columns)
+    return Children(name, task._topic_name, check, calls, {}, inherit, return_exceptions)
+
+
+def _check_bodies(bodies: Iterable[object], options: ChildOptions) -> None:
+    check_many(bodies, options)
+    _refuse_sets(bodies)
+
+
+def _refuse_sets(*columns: Iterable[object]) -> None:
+    """The cluster knows each child only by its index, so another order would mismatch the results."""
+    if any(isinstance(column, set | frozenset) for column in columns):
+        raise TypeError(
+            "job.call_many() does not accept a set, because its order can change when another process "
+            "resumes the job. Pass a sorted list instead, such as sorted(ids)."
+        )
 
 
 def select_inherited(parent: Json) -> Json:
