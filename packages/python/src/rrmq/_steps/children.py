@@ -100,7 +100,8 @@ def _refuse_sets(*columns: Iterable[object]) -> None:
     if any(isinstance(column, set | frozenset) for column in columns):
         raise TypeError(
             "job.call_many() does not accept a set, because its order can change when another process "
-            "resumes the job. Pass a sorted list instead, such as sorted(ids)."
+            "resumes the job. Pass a sorted list instead, such as sorted(ids). A job that has already made "
+            "this call with a set needs its former order, so read the changelog before you retry it."
         )
 
 
