@@ -87,7 +87,10 @@ describe('the temporary server', () => {
     const { url, token } = await readAddress(cli);
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+$/);
     expect(cli.stdout).toContain(`${url}/ui/`);
-    expect(cli.stderr).toContain('opening the backup again repeats any jobs that ran');
+    // The two streams are separate pipes, so either one can arrive first.
+    await until('the warning is printed', () =>
+      cli.stderr.includes('opening the backup again repeats any jobs that ran'),
+    );
     expect(await (await fetch(`${url}/ui/`)).text()).toContain('main.js');
     const headers = { authorization: 'Bearer the-token-of-production' };
     for (const init of [{}, { headers }])
