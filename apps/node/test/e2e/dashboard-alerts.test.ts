@@ -22,13 +22,15 @@ withBrowser('Alerts in a browser', () => {
   let browser: Browser;
   let cluster: TestCluster;
   let client: RrmqClient;
+  // The node lists a problem if its token file disappears.
+  let keys: TempFolder;
 
   const open = (view: string, token = ADMIN) =>
     DashboardTab.open(browser, `${cluster.url(0)}/ui/#/${view}`, token);
   const readAlerts = async () => (await client.topics.get('orders')).settings.alerts;
 
   beforeAll(async () => {
-    using keys = new TempFolder();
+    keys = new TempFolder();
     writeFileSync(keys.file('admin'), ADMIN, { mode: 0o600 });
     [browser, cluster] = await Promise.all([
       startBrowser(executable ?? ''),
@@ -46,7 +48,10 @@ withBrowser('Alerts in a browser', () => {
     client = connect(url, { token: ADMIN, timeoutMs: PATIENCE_MS });
   });
 
-  afterAll(() => Promise.all([client.close(), browser.close(), cluster[Symbol.asyncDispose]()]));
+  afterAll(async () => {
+    await Promise.all([client.close(), browser.close(), cluster[Symbol.asyncDispose]()]);
+    keys[Symbol.dispose]();
+  });
 
   it('shows a reader the problem, the failed step and the job, but no actions', async () => {
     const { token } = await client.tokens.create({ name: 'support', scopes: ['read:orders'] });
