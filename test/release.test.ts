@@ -18,6 +18,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { FEATURES } from '../packages/contract/src/features/features.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const FOLDERS = ['packages', 'apps']
@@ -25,6 +26,10 @@ const FOLDERS = ['packages', 'apps']
   .filter((folder) => existsSync(join(root, folder, 'package.json')));
 const PYPROJECT = 'packages/python/pyproject.toml';
 const SERVER_PYPROJECT = 'packages/python/server/pyproject.toml';
+const FEATURE_TABLE = 'packages/contract/src/features/features.ts';
+const RECORDINGS = 'packages/queue/test/recorded-logs';
+const CLUSTER_VERSION = Math.max(...Object.values(FEATURES));
+const RECORDING = `${RECORDINGS}/version-${CLUSTER_VERSION}.json.br`;
 const MANIFESTS = ['.', ...FOLDERS].map((folder) => `${folder}/package.json`);
 const PAGES = [
   'docs/getting-started/install.md',
@@ -71,6 +76,7 @@ beforeEach(() => {
     '.oxfmtrc.json',
     PYPROJECT,
     SERVER_PYPROJECT,
+    FEATURE_TABLE,
   ];
   for (const path of [...MANIFESTS, ...PAGES, ...others]) {
     cpSync(join(root, path), join(copy, path), { recursive: true });
@@ -83,6 +89,8 @@ beforeEach(() => {
   symlinkSync(join(root, 'node_modules/oxfmt'), join(copy, 'node_modules/oxfmt'));
   writeFileSync(join(copy, 'CHANGELOG.md'), CHANGELOG);
   writeFileSync(join(copy, 'start.md'), FIRST_RELEASE_PAGE);
+  mkdirSync(join(copy, RECORDINGS), { recursive: true });
+  writeFileSync(join(copy, RECORDING), '');
   git('init', '--quiet');
   git('config', 'user.name', 'Ada');
   git('config', 'user.email', 'ada@example.com');
@@ -168,6 +176,17 @@ describe('a release', () => {
       stdout: expect.not.stringContaining('The first release'),
     });
     expect(read('start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.1.0`.\n');
+  });
+
+  it('is refused while the newest cluster version has no recording, except in a dry run', () => {
+    git('rm', '--quiet', RECORDING);
+    git('commit', '--quiet', '--message', 'Open a cluster version');
+    expect(release('90.0.0')).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining(`Cluster version ${CLUSTER_VERSION} is still open`),
+    });
+    expect([git('status', '--porcelain'), git('tag')]).toEqual(['', '']);
+    expect(release('90.0.0', '--dry-run').status).toBe(0);
   });
 
   it('is refused for a tag that was created by hand, whose files still have the old version', () => {

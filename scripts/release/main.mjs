@@ -3,7 +3,7 @@
  * commits and tags. On an existing release commit it only packs, which is what the release workflow needs. It never
  * pushes or publishes.
  */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { exitOnError, run } from '../packing/commands.mjs';
@@ -29,6 +29,21 @@ const readChangelog = () => readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
 function isBefore(version, other) {
   const key = (/** @type {string} */ each) => (each.includes('-') ? each : `${each}-zzzz`);
   return key(version).localeCompare(key(other), 'en', { numeric: true }) < 0;
+}
+
+/**
+ * Throws if the newest cluster version is still open. Without its recorded logs, no test would
+ * notice if a later release changed the effect of this release's log entries.
+ * @returns {void}
+ */
+function ensureClusterVersionFrozen() {
+  const table = readFileSync(join(root, 'packages/contract/src/features/features.ts'), 'utf8');
+  const versions = Array.from(table.matchAll(/^ {2}\w+: (\d+),$/gm), (row) => Number(row[1]));
+  const newest = Math.max(...versions);
+  if (existsSync(join(root, `packages/queue/test/recorded-logs/version-${newest}.json.br`))) return;
+  throw new Error(
+    `Cluster version ${newest} is still open. Record its logs first, as "Recorded logs" in docs/internals/testing.md describes.`,
+  );
 }
 
 /**
@@ -80,6 +95,7 @@ exitOnError(() => {
   if (!isDry && git('status', '--porcelain') !== '') {
     throw new Error('The working tree has uncommitted changes. Commit or stash them first.');
   }
+  if (!isDry) ensureClusterVersionFrozen();
   const changes = planRelease(release);
 
   // Pack first, so that a failure leaves the repository unchanged.

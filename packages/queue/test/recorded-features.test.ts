@@ -3,7 +3,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { FEATURES, type Feature } from '@rrmq/contract/features';
-import { type TitledLog, VERSIONS, keepsOutcome, readLogs } from './support/recordings.ts';
+import {
+  FROZEN_VERSION_MAX,
+  type TitledLog,
+  VERSIONS,
+  keepsOutcome,
+  readLogs,
+} from './support/recordings.ts';
 import { type QueueBuild, ROOT, bundleQueue, loadBundle } from './support/replays/queue-build.ts';
 
 /** The features that no log can need. */
@@ -58,7 +64,9 @@ async function findLogThatNeeds(feature: Feature): Promise<TitledLog | undefined
 }
 
 describe('a recorded log', () => {
-  const features = (Object.keys(FEATURES) as Feature[]).filter((name) => !(name in EXCEPTIONS));
+  const features = (Object.keys(FEATURES) as Feature[]).filter(
+    (name) => FEATURES[name] <= FROZEN_VERSION_MAX && !(name in EXCEPTIONS),
+  );
 
   it.each(features)('needs the feature %s', async (feature) => {
     const log = await findLogThatNeeds(feature);

@@ -1,9 +1,16 @@
+import { existsSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
+import { VERSION_MAX } from '@rrmq/queue';
 import { differencesFrom } from '@rrmq/queue/testing';
-import { VERSIONS, readRecording } from './support/recordings.ts';
+import { FROZEN_VERSION_MAX, VERSIONS, fileOf, readRecording } from './support/recordings.ts';
 
 /** `recorded-logs.test.ts` replays many more logs in the slow suite. */
 const SAMPLE_EVERY = 20;
+
+it('at most one cluster version is open, and it has no recording', () => {
+  expect([FROZEN_VERSION_MAX, FROZEN_VERSION_MAX + 1]).toContain(VERSION_MAX);
+  expect(existsSync(fileOf(FROZEN_VERSION_MAX + 1))).toBe(false);
+});
 
 it.each(VERSIONS)(
   'a sample of the recorded logs of version %i keeps its outcome',

@@ -670,6 +670,9 @@ const version27: Row[] = [
   ],
 ];
 
+/** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
+const version28: Row[] = [];
+
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {
   8: version8,
@@ -693,4 +696,5 @@ export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> =
   25: version25,
   26: version26,
   27: version27,
+  28: version28,
 };

@@ -1,14 +1,20 @@
 import { readFileSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { brotliDecompressSync } from 'node:zlib';
-import { VERSION_MAX } from '@rrmq/queue';
 import type { Recording } from '@rrmq/queue/testing';
 import { replay } from '../checks/recorded-logs.ts';
 import type { QueueBuild } from './replays/queue-build.ts';
 import { type ScriptedLog, computeOutcome, readScriptedLogs } from './scripted-logs.ts';
 
-/** Version 4 was never released. The logs of version 5 contain its command. */
-export const VERSIONS = Array.from({ length: VERSION_MAX - 2 }, (_, at) => at + 3).filter(
+/**
+ * The newest cluster version whose logs are recorded. Its rules and bytes can no longer change. The
+ * next version is open while its release is built, and `pnpm release` refuses to run until it is
+ * recorded. See "Recorded logs" in docs/internals/testing.md.
+ */
+export const FROZEN_VERSION_MAX = 27;
+
+/** The frozen versions. Version 4 was never released, and the logs of version 5 contain its command. */
+export const VERSIONS = Array.from({ length: FROZEN_VERSION_MAX - 2 }, (_, at) => at + 3).filter(
   (version) => version !== 4,
 );
 
