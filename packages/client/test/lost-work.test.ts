@@ -3,6 +3,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, jest } from '@jest/globals';
 import { connect, type Delivery, type HandlerConsumer, type RrmqClient } from '@rrmq/client';
+import type { DeliveryBody } from '@rrmq/contract/internal';
 import { until } from './support/fixture.ts';
 import { json, V1Node } from './support/v1-node.ts';
 
@@ -17,16 +18,7 @@ interface Settle {
   readonly extend?: readonly { readonly token: string }[];
 }
 
-interface Given {
-  readonly deliveries?: number;
-  readonly failures?: number;
-  readonly crashes?: number;
-  readonly expiredLeases?: number;
-  readonly maxCrashes?: number;
-  readonly dedupUntil?: 'started' | 'finished';
-  readonly expiresAt?: string;
-  readonly hasSteps?: true;
-}
+type Given = Partial<Pick<DeliveryBody, 'maxCrashes' | 'reportStart' | 'crashRisk'>>;
 
 /** Starts a node that delivers these messages once, rejects acks if `isOver` is set, and records settlements in order. */
 async function nodeWith(given: readonly Given[], isOver = false, topic: object = {}) {
@@ -180,65 +172,45 @@ describe('a lost lease', () => {
   });
 });
 
-describe('a message that may be crashing its consumers', () => {
-  it.each([
-    ['was redelivered twice without a failure', { deliveries: 3 }],
-    ['has one attempt left', { failures: 2 }],
-  ])('is announced before it is handled when it %s', async (_title, given) => {
-    const { node, settled } = await nodeWith([{}, given, {}]);
+// `v1-crash-risk.test.ts` tests which jobs the leader marks.
+describe('a job with a crash risk', () => {
+  const REPORTED = { reportStart: true } as const;
+
+  /** Returns the settlements that the node had received when each handler started. */
+  async function listBeforeStarts(given: readonly Given[], topic?: object): Promise<string[][]> {
+    const { node, settled } = await nodeWith(given, false, topic);
     await using only = node;
     await using client = connect([only.url]);
     const before: string[][] = [];
     client.topic('t').consume(() => before.push([...settled]), options);
-    await until(() => before.length === 3);
+    await until(() => before.length === given.length);
+    return before;
+  }
+
+  it('is announced before it is handled if the leader asks for that', async () => {
+    const before = await listBeforeStarts([{}, REPORTED, {}]);
     expect(before).toEqual([[], ['ack 0', 'extend 1'], ['ack 0', 'extend 1']]);
   });
-});
 
-describe('a job with maxCrashes', () => {
-  const counting = { maxCrashes: 3, countsUnreportedCrashes: true };
-
-  it.each<[string, Given, object, boolean]>([
-    ['has never crashed', {}, counting, false],
-    ['has its own limit of 3', { maxCrashes: 3 }, { ...counting, maxCrashes: 1 }, false],
-    ['has one attempt left', { failures: 2 }, counting, false],
-    ['was released twice', { deliveries: 3 }, counting, false],
-    ['has crashed once', { deliveries: 2, crashes: 1 }, counting, true],
-    ['has its own limit of 2', { maxCrashes: 2 }, counting, true],
-    ['has a limit of 1', {}, { ...counting, maxCrashes: 1 }, true],
-    ['frees its dedup ID when it starts', { dedupUntil: 'started' }, counting, true],
-    ['is unique', { dedupUntil: 'finished' }, counting, false],
-    [
-      'is unique and has a TTL',
-      { dedupUntil: 'finished', expiresAt: '2100-01-01' },
-      counting,
-      true,
-    ],
-    ['is in a cluster that holds an older version', {}, { maxCrashes: 3 }, true],
-  ])('that %s is announced only if it must be', async (_title, given, topic, isAnnounced) => {
-    const { node, settled } = await nodeWith([given], false, topic);
-    await using only = node;
-    await using client = connect([only.url]);
-    const before: string[][] = [];
-    client.topic('t').consume(() => before.push([...settled]), options);
-    await until(() => before.length === 1);
-    expect(before).toEqual([isAnnounced ? ['extend 0'] : []]);
+  it('is not announced only because it has maxCrashes', async () => {
+    expect(await listBeforeStarts([{}, { maxCrashes: 4 }], { maxCrashes: 3 })).toEqual([[], []]);
   });
 
-  it('does not start before the outcome of an announced job has been sent', async () => {
-    const { node, settled } = await nodeWith([{ maxCrashes: 1 }, {}, {}], false, counting);
-    await using only = node;
-    await using client = connect([only.url]);
-    const before: string[][] = [];
-    client.topic('t').consume(() => before.push([...settled]), options);
-    await until(() => before.length === 3);
-    expect(before[1]).toContain('ack 0');
-    expect(settled).not.toContain('extend 2');
-  });
+  it.each<[string, Given, object]>([
+    ['its topic', {}, { maxCrashes: 3 }],
+    ['it', { maxCrashes: 3 }, {}],
+  ])(
+    'has its outcome sent before the next job starts, if %s has maxCrashes',
+    async (_title, next, topic) => {
+      const before = await listBeforeStarts([REPORTED, next, next], topic);
+      expect(before[1]).toContain('ack 0');
+      expect(before[2]).not.toContain('extend 2');
+    },
+  );
 
-  it('is a suspect after two expiries if its steps may have reset its crashes', async () => {
-    const durable = { deliveries: 3, crashes: 1, expiredLeases: 2, hasSteps: true } as const;
-    const { node } = await nodeWith([durable, durable], false, counting);
+  it('runs alone if it is a suspect', async () => {
+    const suspect = { crashRisk: 'suspect' } as const;
+    const { node } = await nodeWith([suspect, suspect]);
     await using only = node;
     await using client = connect([only.url]);
     const events: string[] = [];
@@ -252,36 +224,25 @@ describe('a job with maxCrashes', () => {
     expect(events).toEqual(['start', 'end', 'start', 'end']);
   });
 
-  it('is marked as started if its limit was lowered to 1 after an expired prefetch', async () => {
-    const lowered = { deliveries: 2, crashes: 1, expiredLeases: 1, maxCrashes: 1 };
-    const { node, settled } = await nodeWith([lowered, {}], false, counting);
+  it.each<[Given, boolean]>([
+    [REPORTED, true],
+    [{ ...REPORTED, crashRisk: 'once' }, true],
+    [{ ...REPORTED, crashRisk: 'last-chance' }, true],
+    [{ ...REPORTED, crashRisk: 'at-risk' }, false],
+  ])('%j runs beside its like, and is marked as started: %s', async (given, isMarked) => {
+    const { node, settled } = await nodeWith([given, given]);
     await using only = node;
     await using client = connect([only.url]);
-    let started = 0;
+    const before: boolean[] = [];
     const handler = async (): Promise<void> => {
-      started += 1;
-      await until(() => started === 2);
-    };
-    client.topic('t').consume(handler, { ...options, concurrency: 2 });
-    await until(() => started === 2);
-    expect(settled).toContain('extend 0');
-  });
-
-  it('is no suspect if only an unreported crash has counted', async () => {
-    const buffered = { deliveries: 3, crashes: 1, expiredLeases: 2 };
-    const { node } = await nodeWith([buffered, buffered], false, counting);
-    await using only = node;
-    await using client = connect([only.url]);
-    let started = 0;
-    const handler = async (): Promise<void> => {
-      started += 1;
-      await until(() => started === 2);
+      before.push(settled.includes('extend 0'));
+      await until(() => before.length === 2);
     };
     const errors: unknown[] = [];
     const onError = (error: unknown): unknown => errors.push(error);
     client.topic('t').consume(handler, { ...options, concurrency: 2, onError });
-    await until(() => started === 2);
-    expect(errors).toEqual([]);
+    await until(() => before.length === 2);
+    expect([before[1], errors]).toEqual([isMarked, []]);
   });
 });
 

@@ -46,12 +46,6 @@ const SURPLUS_CHECK_MS_MIN = 50;
 /** How long a message may wait for a shared slot that another consumer took while it was on its way. */
 const SHARED_WAITING_MS_MAX = 100;
 
-/**
- * A message redelivered this many times with no recorded failure may be crashing its consumers. A single redelivery is
- * normal after a consumer stops.
- */
-const UNEXPLAINED_MAX = 2;
-
 /** Connects a prefetcher to the consumer that takes its messages. */
 export interface PrefetcherHooks
   extends
@@ -241,8 +235,8 @@ export class Prefetcher<Body> {
   begin(records: Batch<Body>): Promise<JobRecord<Body>[]> | undefined {
     let announced: JobRecord<Body>[] | undefined;
     for (const record of records) {
-      const mustWait = this.#followsAnnounced && record.countsUnreportedCrash;
-      if (mustWait || needsAnnouncement(record)) (announced ??= []).push(record);
+      const mustWait = this.#followsAnnounced && record.hasCrashLimit;
+      if (mustWait || record.mustReportStart) (announced ??= []).push(record);
       else {
         this.leases.extender.begin(record);
         record.start(this.nowMs);
@@ -259,7 +253,7 @@ export class Prefetcher<Body> {
     this.#announcing++;
     await Promise.all(announced.map((record) => this.#announceJob(record)));
     this.#announcing--;
-    this.#followsAnnounced = announced.some(needsAnnouncement);
+    this.#followsAnnounced = announced.some((record) => record.mustReportStart);
     if (!this.isOpen) for (const record of records) this.leases.release(record);
     const starting = records.filter(isLeased);
     if (starting.length === 0) this.#collector?.continueWait();
@@ -658,13 +652,12 @@ export class Prefetcher<Body> {
     const { extender } = this.leases;
     this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, respondedMs);
     const bytesEach = Math.ceil(countBytes(reply) / messages.length);
-    const { countsUnreportedCrashes, backoff, ordered } = received;
+    const { backoff, ordered } = received;
     const settler = this.leases;
     const origin = {
       settler,
       maxFailures,
       maxCrashes,
-      countsUnreportedCrashes,
       backoff,
       retains,
       ordered,
@@ -685,22 +678,6 @@ export class Prefetcher<Body> {
       if (leaseMs !== extender.leaseMs) extender.extendNow([record]);
     }
   }
-}
-
-/** Returns whether a crash that must be counted needs a report of the job's start, or whether its `dedupId` depends on it. */
-function needsAnnouncement(record: JobRecord): boolean {
-  const { deliveries, failures, crashes, dedupUntil } = record.job;
-  const isLastAttempt = record.isLastAttempt();
-  // Only nodes that support prefetching (`fetch=ahead`) report the topic's `maxFailures`.
-  if (isLastAttempt === undefined) return false;
-  if (dedupUntil === 'started') return true;
-  if (record.crashLimit !== undefined) {
-    // A unique job holds its ID beyond its TTL only if the cluster knows that it is running.
-    const mayLoseId = dedupUntil !== undefined && record.expiresAt !== undefined;
-    return crashes > 0 || mayLoseId || !record.countsUnreportedCrash;
-  }
-  const unexplained = deliveries - 1 - failures;
-  return unexplained >= UNEXPLAINED_MAX || isLastAttempt;
 }
 
 const countBytes = ({ body, bodies }: ReplyBody): number => body.length + (bodies?.length ?? 0);

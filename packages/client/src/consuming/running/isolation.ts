@@ -38,15 +38,16 @@ interface Turn {
 }
 
 /**
- * Keeps a job that crashes the process from making other jobs dead letters.
+ * Keeps a job that crashes the process from making other jobs dead letters. The leader states each
+ * job's `crashRisk`.
  *
- * A job is a *suspect* after two lease expiries in a row, and then runs alone. A job that waits for its turn still counts
- * as prefetched, so a crash counts only for the suspect.
+ * A *suspect* runs alone. A job that waits for its turn still counts as prefetched, so a crash
+ * counts only for the suspect.
  *
- * One expiry is normal, so those jobs keep running concurrently, even if they cannot afford another crash. Such a job is
- * *at risk*. While it shares the process, the jobs that a crash would kill are *spared*, which means that their leases
- * stay marked as prefetched. A second crash then makes suspects instead of dead letters. Jobs that must never run twice
- * cannot be spared, so they do not run beside a job that is at risk.
+ * A job *at risk* keeps running concurrently. While it shares the process, the jobs that a crash
+ * would kill are *spared*, which means that their leases stay marked as prefetched. A second crash
+ * then makes suspects instead of dead letters. Jobs that must run only *once* cannot be spared, so
+ * they do not run beside a job that is at risk.
  */
 export class Isolation {
   readonly members = new Set<IsolationMember>();
@@ -82,7 +83,7 @@ export class Isolation {
   }
 
   #isProtected(record: JobRecord): boolean {
-    return this.#isExclusive || diesOfCrash(record) || isSuspect(record);
+    return this.#isExclusive || record.crashRisk !== undefined;
   }
 
   #review(): void {
@@ -138,8 +139,7 @@ export class Isolation {
   }
 
   #canSpare(record: JobRecord): boolean {
-    const isInDanger = diesOfCrash(record) && !isSuspect(record);
-    return isInDanger && hasFailed(record) && !this.#spared.has(record);
+    return (isAtRisk(record) || record.crashRisk === 'last-chance') && !this.#spared.has(record);
   }
 
   #spare({ member, record }: Pick<Turn, 'member' | 'record'>): void {
@@ -155,7 +155,6 @@ export class Isolation {
   }
 }
 
-/** `once` is a job that must never run twice. */
 type Role = 'suspect' | 'at-risk' | 'once' | 'other';
 
 /** The roles that cannot run beside each role. */
@@ -166,35 +165,12 @@ const RIVALS: Record<Role, readonly Role[]> = {
   other: ['suspect'],
 };
 
-function roleOf(record: JobRecord): Role {
-  if (isSuspect(record)) return 'suspect';
-  if (isAtRisk(record)) return 'at-risk';
-  return diesOfCrash(record) && !hasFailed(record) ? 'once' : 'other';
-}
+const roleOf = ({ crashRisk }: JobRecord): Role =>
+  crashRisk === undefined || crashRisk === 'last-chance' ? 'other' : crashRisk;
 
-/** Returns whether one more crash makes the job a dead letter. */
-function diesOfCrash(record: JobRecord): boolean {
-  const limit = record.crashLimit;
-  return limit === undefined ? record.isLastAttempt() === true : record.job.crashes + 1 >= limit;
-}
+const isSuspect = ({ crashRisk }: JobRecord): boolean => crashRisk === 'suspect';
 
-/** Returns whether anything has counted toward the limit that a crash of the job counts toward. */
-function hasFailed({ crashLimit, job }: JobRecord): boolean {
-  // With a limit of 1, a crash is left from a higher limit, and must not earn the job a second run.
-  return crashLimit === undefined ? job.failures > 0 : crashLimit > 1 && job.crashes > 0;
-}
-
-function isSuspect(record: JobRecord): boolean {
-  if (record.expiredLeases < 2) return false;
-  // The first crash may have hit the job in the buffer. A durable job may never reach two, because steps reset the count.
-  if (record.countsUnreportedCrash && !record.hasSteps) return record.job.crashes > 1;
-  // If every start of a job is announced and none has failed, the job was only prefetched when its leases expired.
-  const isAnnounced = record.crashLimit !== undefined || diesOfCrash(record);
-  return !isAnnounced || hasFailed(record);
-}
-
-const isAtRisk = (record: JobRecord): boolean =>
-  record.expiredLeases === 1 && diesOfCrash(record) && hasFailed(record);
+const isAtRisk = ({ crashRisk }: JobRecord): boolean => crashRisk === 'at-risk';
 
 const isWorking = ({ call }: RunningJob): boolean => call?.awaited === undefined;
 
