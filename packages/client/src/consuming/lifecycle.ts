@@ -1,12 +1,13 @@
 /**
- * The states of a consumer, and the state that each event leads to. An event that a state does not list is ignored.
+ * The states of a consumer. An event that `TRANSITIONS` does not list for a state is ignored.
  *
- * - `running`: The consumer receives and starts jobs.
- * - `paused`: It does neither, until it is resumed.
- * - `draining`: It is stopping, and waits for its receive requests. If the topic has a rate or concurrency limit, it still
- *   starts the jobs that they return, because those have already counted toward the limit.
+ * - `running`: The consumer receives and starts jobs. → `paused`, or `draining` when it is stopped
+ * - `paused`: It does neither. → `running`, or `closed` when it is stopped
+ * - `draining`: It waits for its receive requests. If the topic has a limit, it still starts the
+ *   jobs that they return, because those have already counted toward the limit. → `closed`
  * - `closed`: It starts no job. It waits for its running jobs and its settlements, and then ends.
- * - `aborted`: It is closed, and has canceled all its receive requests because of a permanent error or the timeout of `stop`.
+ * - `aborted`: It is closed, and has canceled its receive requests. A permanent error or the
+ *   timeout of `stop` leads here from every state.
  */
 const TRANSITIONS: Readonly<Record<State, Partial<Record<LifecycleEvent, State>>>> = {
   running: { pause: 'paused', stop: 'draining', abort: 'aborted' },

@@ -1,9 +1,15 @@
 /**
  * Decides when prefetched jobs form a batch. The jobs stay in the prefetch buffer until then, so
  * they are extended, checked and released like any other job that has not started.
+ *
+ * - `empty`: The buffer has no job. → `waiting` or `due` when jobs arrive
+ * - `waiting`: An alarm is set for a partial batch. → `due` when the batch is full, the alarm
+ *   rings or the consumer stops, or `empty` if its jobs end or are released
+ * - `due`: `take` returns the batch once its leases are confirmed. The next batch then begins.
  */
 import type { Alarm, Clock } from '../clock.ts';
 import { type Batch, type JobRecord, isLeased } from '../jobs/job-record.ts';
+import type { BatchRules, BatchWait, Batching } from './batching.ts';
 import type { PrefetchBuffer } from './prefetch-buffer.ts';
 
 /** A batch is full at this size, which bounds a worker's memory. It fits 1,000 bodies of 16 KiB. */
@@ -15,16 +21,10 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
  */
 const EXPIRY_MARGIN_MS = 2000;
 
-export interface BatchLimits {
-  readonly maxSize: number;
-  readonly maxWaitMs: number;
-  /** Whether the leader forms the batches, each from the jobs of one key. See `KeyBatches`. */
-  readonly byKey: boolean;
-}
-
-export interface BatchRules extends BatchLimits {
-  /** Returns whether a job must be the only one in its batch. */
-  readonly runsAlone: (record: JobRecord) => boolean;
+interface Rules extends BatchRules {
+  readonly clock: Clock;
+  readonly freeSlots: () => number;
+  readonly onDue: () => void;
 }
 
 /** What the prefetcher knows about further jobs. */
@@ -39,11 +39,14 @@ interface Candidate {
   readonly expiring: JobRecord | undefined;
 }
 
-export class BatchCollector<Body> {
-  readonly #rules: BatchRules;
+export class BatchCollector<Body> implements Batching<Body>, BatchWait {
+  readonly requestsAhead = true;
+  /** A job that runs alone takes the slots of a whole batch. */
+  readonly mayOverfill = true;
+  readonly wait: BatchWait = this;
+  readonly #rules: Rules;
   readonly #buffer: PrefetchBuffer<Body>;
-  readonly #clock: Clock;
-  readonly #onDue: () => void;
+  readonly #getSupply: () => Supply;
   /**
    * When the first job of the next batch arrived. It stays if that job leaves, or else jobs that
    * keep replacing each other would never start.
@@ -60,30 +63,28 @@ export class BatchCollector<Body> {
   /** Whether most jobs of the last response must run alone. */
   #hasLoneJobs = false;
 
-  constructor(rules: BatchRules, buffer: PrefetchBuffer<Body>, clock: Clock, onDue: () => void) {
+  constructor(rules: Rules, buffer: PrefetchBuffer<Body>, getSupply: () => Supply) {
     this.#rules = rules;
     this.#limitMs = rules.maxWaitMs;
     this.#buffer = buffer;
-    this.#clock = clock;
-    this.#onDue = onDue;
+    this.#getSupply = getSupply;
   }
 
-  /** Whether a partial batch waits for more jobs. */
   get isWaiting(): boolean {
     return this.#alarm !== undefined;
   }
 
-  /** Returns the time for which the next batch may still wait, or `Infinity` if it has no job. */
   countMsLeft(nowMs: number): number {
     return this.#buffer.size === 0 ? Infinity : this.#limitMs - this.#countWaitedMs(nowMs);
   }
 
   /** Returns the next batch. If there is none yet, `onDue` or the buffer reports when to ask again. */
-  take(nowMs: number, supply: Supply): Batch<Body> | undefined {
+  take(nowMs: number): Batch<Body> | undefined {
+    const supply = this.#getSupply();
     const buffer = this.#buffer;
     this.#sinceMs ??= buffer.oldestMs;
     const { count, isFull, expiring } = this.#measure(nowMs);
-    if (count > 0 && !isFull && supply !== 'ending' && this.#wait(nowMs, expiring)) {
+    if (count > 0 && !isFull && supply !== 'ending' && this.#keepWaiting(nowMs, expiring)) {
       this.#hasWaited ||= supply === 'empty';
       // This batch needs more jobs, whatever came before it.
       this.#hasLoneJobs = false;
@@ -102,23 +103,25 @@ export class BatchCollector<Body> {
     return batch;
   }
 
-  /** Continues the wait of the last batch, because none of its jobs could start after all. */
   continueWait(): void {
     this.cancelAlarm();
     this.#sinceMs = this.#takenSinceMs;
   }
 
-  /**
-   * Returns how many jobs to request, given `reserved` jobs that are buffered or on their way. Jobs
-   * beyond the `needed` ones come in whole batches, because a remainder would start as a small one.
-   */
-  countWanted(reserved: number, needed: number, allowed: number): number {
+  /** Jobs beyond the `needed` ones come in whole batches, because a remainder would start as a small one. */
+  countWanted(allowed: number, needed: number, reserved: number): number {
+    const { maxSize, freeSlots } = this.#rules;
+    // A whole batch of lone jobs would wait for one call after another, although other workers may be idle.
+    if (this.#hasLoneJobs) return Math.max(0, freeSlots() / maxSize - reserved);
     if (this.#buffer.bytes >= BATCH_BYTES_MAX) return 0;
-    const whole = this.roundDown(reserved + Math.max(needed, allowed)) - reserved;
+    const whole = this.#roundDown(reserved + Math.max(needed, allowed)) - reserved;
     return whole > 0 ? whole : needed;
   }
 
-  /** Notes the jobs of a response, which are the last `count` ones in the buffer. */
+  countKept(freeSlots: number, ahead: number): number {
+    return this.#roundDown(freeSlots + ahead);
+  }
+
   noteResponse(count: number): void {
     let before = this.#buffer.size - count;
     let lone = 0;
@@ -127,31 +130,27 @@ export class BatchCollector<Body> {
     this.#hasLoneJobs = 2 * lone > count;
   }
 
-  /**
-   * Returns how many handler calls are free while jobs run alone, and otherwise `undefined`. A whole
-   * batch of those jobs would wait for one call after another, although other workers may be idle.
-   */
-  countLoneCalls(freeSlots: number): number | undefined {
-    return this.#hasLoneJobs ? freeSlots / this.#rules.maxSize : undefined;
-  }
-
-  /** Rounds a number of jobs down to whole batches. */
-  roundDown(count: number): number {
-    return count - (count % this.#rules.maxSize);
-  }
-
   cancelAlarm(): void {
     this.#alarm?.cancel();
     this.#alarm = undefined;
   }
 
+  hurry(): void {
+    this.cancelAlarm();
+    this.#rules.onDue();
+  }
+
+  #roundDown(count: number): number {
+    return count - (count % this.#rules.maxSize);
+  }
+
   #countWaitedMs(nowMs: number): number {
     const sinceMs = this.#sinceMs ?? this.#buffer.oldestMs ?? nowMs;
-    return Math.max(nowMs - sinceMs, this.#clock.countSkippedMs(sinceMs));
+    return Math.max(nowMs - sinceMs, this.#rules.clock.countSkippedMs(sinceMs));
   }
 
   /** Returns whether a partial batch may still wait, and if so, sets the alarm that ends the wait. */
-  #wait(nowMs: number, expiring: JobRecord | undefined): boolean {
+  #keepWaiting(nowMs: number, expiring: JobRecord | undefined): boolean {
     const waitedMs = this.#countWaitedMs(nowMs);
     const safeMs = expiring === undefined ? Infinity : this.#countSafeMs(expiring, nowMs);
     const limitMs = Math.min(this.#rules.maxWaitMs, Math.floor(waitedMs + safeMs));
@@ -159,9 +158,9 @@ export class BatchCollector<Body> {
     this.#limitMs = limitMs;
     if (waitedMs >= limitMs) return false;
     // The alarm keeps the process alive, because the last poll under a limit can end just before it.
-    this.#alarm ??= this.#clock.setAlarm(this.#sinceMs ?? nowMs, limitMs, () => {
+    this.#alarm ??= this.#rules.clock.setAlarm(this.#sinceMs ?? nowMs, limitMs, () => {
       this.#alarm = undefined;
-      this.#onDue();
+      this.#rules.onDue();
     });
     return true;
   }

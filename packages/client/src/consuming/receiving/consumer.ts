@@ -78,7 +78,7 @@ export class Consumer<Body = unknown, Result = unknown> implements AsyncDisposab
   }
 
   async #deliver(records: Batch<Body>): Promise<Next<Body>> {
-    const announced = this.#prefetcher.begin(records);
+    const announced = this.#prefetcher.starter.begin(records);
     const [record] = announced === undefined ? records : await announced;
     return record === undefined ? this.#next() : { done: false, value: record.job };
   }

@@ -3,19 +3,17 @@
  * up, so each response is one batch, and a consumer requests one only for a free handler call.
  */
 import { type Batch, type JobRecord, isLeased } from '../jobs/job-record.ts';
-import type { BatchRules } from './batch-collector.ts';
+import type { BatchRules, Batching } from './batching.ts';
 import type { PrefetchBuffer } from './prefetch-buffer.ts';
 
-export class KeyBatches<Body> {
-  readonly #rules: BatchRules;
+type Rules = BatchRules & { readonly freeSlots: () => number };
+
+export class KeyBatches<Body> implements Batching<Body> {
+  readonly #rules: Rules;
   readonly #buffer: PrefetchBuffer<Body>;
   readonly #release: (record: JobRecord) => void;
 
-  constructor(
-    rules: BatchRules,
-    buffer: PrefetchBuffer<Body>,
-    release: (record: JobRecord) => void,
-  ) {
+  constructor(rules: Rules, buffer: PrefetchBuffer<Body>, release: (record: JobRecord) => void) {
     this.#rules = rules;
     this.#buffer = buffer;
     this.#release = release;
@@ -36,15 +34,19 @@ export class KeyBatches<Body> {
   }
 
   /** Returns how many jobs to request: a whole batch if one of the free calls still needs one, or else none. */
-  countWanted(freeSlots: number, requests: number): number {
-    const { maxSize } = this.#rules;
+  countWanted(_allowed: number, _needed: number, _reserved: number, requests: number): number {
+    const { maxSize, freeSlots } = this.#rules;
     let batches = requests;
     let last: JobRecord | undefined;
     for (const record of this.#buffer.records) {
       if (last === undefined || !record.arrivedWith(last)) batches++;
       last = record;
     }
-    return freeSlots >= (batches + 1) * maxSize ? maxSize : 0;
+    return freeSlots() >= (batches + 1) * maxSize ? maxSize : 0;
+  }
+
+  countKept(freeSlots: number): number {
+    return freeSlots;
   }
 
   #listFirstResponse(): JobRecord[] {

@@ -128,8 +128,8 @@ export class PrefetchBuffer<Body> {
       this.#discard(ended);
   }
 
-  /** Releases the last `count` messages. */
-  releaseLast(count: number): void {
+  /** Releases the last `count` messages, or all of them. */
+  releaseLast(count = this.size): void {
     this.#arrivals.cut(count);
     const records = this.#waiting.cut(count);
     for (const record of records) this.bytes -= record.bytes;
@@ -154,7 +154,7 @@ export class PrefetchBuffer<Body> {
    * If any was confirmed, the other keys may go on. A release would cost them their turn under a rate.
    */
   #releaseUnconfirmed(asked: readonly JobRecord[], unconfirmed: readonly JobRecord[]): void {
-    if (asked.filter(isLeased).length <= unconfirmed.length) return this.releaseLast(this.size);
+    if (asked.filter(isLeased).length <= unconfirmed.length) return this.releaseLast();
     const keys = new Set(unconfirmed.map(({ job }) => job.key));
     return this.#options.release(this.#remove(({ job }) => keys.has(job.key)));
   }

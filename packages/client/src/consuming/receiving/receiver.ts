@@ -17,7 +17,7 @@ import type { ReplyBody } from '../../transport/reply.ts';
 import type { Lifecycle } from '../lifecycle.ts';
 import type { SettleBatch } from '../settling/settle-batch.ts';
 import { settleRequest } from '../settling/settler.ts';
-import type { BatchLimits } from './batch-collector.ts';
+import type { BatchLimits } from './batching.ts';
 
 /** How long requests must keep failing before the consumer reports an outage. A failover takes less time. */
 const OUTAGE_MS = 2000;
@@ -38,7 +38,7 @@ export interface ReceiverOptions {
   readonly onReceiveError: (error: RrmqError) => void;
 }
 
-/** Connects a receiver to the prefetcher while a request is in flight. */
+/** Connects a receiver to the poller while a request is in flight. */
 interface ReceiverHooks {
   /** Called when the node refuses a request because the topic is paused. The request is retried. */
   readonly onPaused: () => void;
@@ -74,6 +74,7 @@ export interface Receive {
 
 export interface Received extends ReceivedText {
   readonly reply: ReplyBody;
+  readonly bytes: number;
   /** Time the successful attempt was sent. */
   readonly sentMs: number;
   /** Time the response headers arrived. */
@@ -206,7 +207,8 @@ export class Receiver {
           : undefined,
       decode: (reply) => {
         const received = decodeReceived(reply, carried, api.values.parse);
-        return received && { ...received, reply, sentMs, respondedMs };
+        const bytes = reply.body.length + (reply.bodies?.length ?? 0);
+        return received && { ...received, reply, bytes, sentMs, respondedMs };
       },
       shouldRetry: (error) => {
         if (error.code === 'paused') this.#hooks.onPaused();

@@ -74,7 +74,7 @@ export class Dispatcher<Body> {
     if (options.slots !== undefined)
       slots.join(options.slots, {
         countReady: () => this.#durable.queued + this.#prefetcher.countReadyCalls(),
-        canRequest: () => this.#prefetcher.canRequest,
+        canRequest: () => this.#prefetcher.poller.canRequest,
         wake: this.#dispatchSoon,
       });
     const jobsPerSlot = batch?.maxSize ?? 1;
@@ -84,7 +84,7 @@ export class Dispatcher<Body> {
       prepare,
       onChange: () => this.dispatch(),
       freeSlots: () => slots.free * jobsPerSlot,
-      share: slots.share,
+      gate: slots.gate,
       batch: batch && {
         ...batch,
         runsAlone: (record) => isLastRetry(record) || isolation.applies(record),
@@ -113,7 +113,7 @@ export class Dispatcher<Body> {
       slots,
       active: this.#active,
       suspended: this.#durable.suspended,
-      prefetcher,
+      starter: prefetcher.starter,
       leases: this.#leases,
       hooks,
       isolation,

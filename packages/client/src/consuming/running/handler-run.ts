@@ -2,6 +2,14 @@
  * One call of a handler, from the moment that its jobs leave the prefetcher until they are settled.
  * A handler's return, a timeout, a stop and a suspension can race, so one object decides which of
  * them counts. A single job is a batch of one.
+ *
+ * - `created`: The run has no slot yet. → `running` for most runs, `queued`, `announcing`
+ * - `queued`: It waits for its turn in `Isolation`. → `announcing`
+ * - `announcing`: It waits for `JobStarter`. → `running`, or `ended` if no job may start
+ * - `running`: The handler is working, and the job timeout counts. → `ended`, `idle`, `suspended`
+ * - `idle`: A durable handler waits, with a lease but no slot. → `running`, `suspended`, `ended`
+ * - `suspended`: The job has no lease. → `idle` if the handler takes the job back
+ * - `ended`: The jobs are settled or released, so a later outcome of the handler is ignored.
  */
 import { noteBigints } from '../../handlers/bigint-note.ts';
 import { Snooze, isExpected, isSnooze, settlementOf } from '../../handlers/handler-errors.ts';
@@ -12,8 +20,8 @@ import type { Delivery } from '../jobs/delivery.ts';
 import type { HandlerCall, HandlerContext } from '../jobs/handler-context.ts';
 import { type Batch, type JobRecord, awaitsOutcome, isBatch } from '../jobs/job-record.ts';
 import type { ConsumerLeases } from '../leases/consumer-leases.ts';
-import type { BatchLimits } from '../receiving/batch-collector.ts';
-import type { Prefetcher } from '../receiving/prefetcher.ts';
+import type { JobStarter } from '../leases/job-starter.ts';
+import type { BatchLimits } from '../receiving/batching.ts';
 import type { ActiveRuns } from './active-runs.ts';
 import type { CompletionHooks } from './completion-hooks.ts';
 import type { Isolation, IsolationMember } from './isolation.ts';
@@ -22,20 +30,6 @@ import { OrderedBatch } from './ordered-batch.ts';
 import type { Slots } from './slots.ts';
 import type { SuspendedRuns } from './suspended-runs.ts';
 
-/**
- * ```text
- * created ─▶ queued ─▶ announcing ─▶ running ◀─▶ idle ◀─▶ suspended
- * ```
- *
- * Most runs go straight from `created` to `running`, and from there to `ended`.
- *
- * - `queued`: The run waits for its turn, because a job may crash the process. See `Isolation`.
- * - `announcing`: The run waits until the cluster knows that its jobs start.
- * - `running`: The handler is working, and the job timeout counts.
- * - `idle`: A durable handler waits. Its job has a lease, but no slot.
- * - `suspended`: The job has no lease. The handler may still take it back.
- * - `ended`: The jobs are settled or released, so a later outcome of the handler is ignored.
- */
 export type HandlerRunState =
   | 'created'
   | 'queued'
@@ -66,7 +60,7 @@ export interface RunParts<Body> {
   readonly slots: Slots;
   readonly active: ActiveRuns<HandlerRun<Body>>;
   readonly suspended: SuspendedRuns;
-  readonly prefetcher: Pick<Prefetcher<Body>, 'begin' | 'announce'>;
+  readonly starter: JobStarter;
   readonly leases: ConsumerLeases;
   readonly hooks: CompletionHooks;
   readonly isolation: Isolation;
@@ -111,10 +105,10 @@ export class HandlerRun<Body = unknown> {
 
   /** Takes a slot, which must be free, and calls the handler as soon as the jobs may start. */
   start(): void {
-    const { isolation, prefetcher } = this.#parts;
+    const { isolation, starter } = this.#parts;
     // A job that the isolation applies to is alone in its batch.
     if (isolation.applies(this.records[0])) return this.#waitForTurn();
-    const announced = prefetcher.begin(this.records);
+    const announced = starter.begin(this.records);
     return announced === undefined ? this.#callHandler() : void this.#callAfter(announced);
   }
 
@@ -183,12 +177,12 @@ export class HandlerRun<Body = unknown> {
   }
 
   #waitForTurn(): void {
-    const { isolation, member, prefetcher, leases } = this.#parts;
+    const { isolation, member, starter, leases } = this.#parts;
     const [record] = this.records;
     this.#enter('queued');
     isolation.enqueue(member, record, (mayStart) => {
       if (!mayStart) leases.release(record);
-      void this.#callAfter(mayStart ? prefetcher.announce(this.records) : Promise.resolve([]));
+      void this.#callAfter(mayStart ? starter.announce(this.records) : Promise.resolve([]));
     });
   }
 

@@ -1,3 +1,20 @@
+/**
+ * Keeps a job that crashes the process from making other jobs dead letters. The leader states each
+ * job's `crashRisk`.
+ *
+ * A *suspect* runs alone. A job that waits for its turn still counts as prefetched, so a crash
+ * counts only for the suspect.
+ *
+ * A job *at risk* keeps running concurrently. While it shares the process, the jobs that a crash
+ * would kill are *spared*, which means that their leases stay marked as prefetched. A second crash
+ * then makes suspects instead of dead letters. Jobs that must run only *once* cannot be spared, so
+ * they do not run beside a job that is at risk.
+ *
+ * - `off`: No job waits. → `exclusive` when a suspect arrives, or `guarding` for a job at risk
+ * - `exclusive`: Every job waits for its turn. → `guarding` after 30 seconds or the last suspect
+ * - `guarding`: Jobs with a `crashRisk` wait, as does any job until the others are spared.
+ *   → `exclusive` for the first suspect, or `off` when no suspect, job at risk or turn is left
+ */
 import { type Timer, clearInterval, performance, setInterval } from '../../platform/timers.ts';
 import type { HandlerCall } from '../jobs/handler-context.ts';
 import { type JobRecord, isLeased } from '../jobs/job-record.ts';
@@ -37,18 +54,6 @@ interface Turn {
   readonly onEnd: (mayStart: boolean) => void;
 }
 
-/**
- * Keeps a job that crashes the process from making other jobs dead letters. The leader states each
- * job's `crashRisk`.
- *
- * A *suspect* runs alone. A job that waits for its turn still counts as prefetched, so a crash
- * counts only for the suspect.
- *
- * A job *at risk* keeps running concurrently. While it shares the process, the jobs that a crash
- * would kill are *spared*, which means that their leases stay marked as prefetched. A second crash
- * then makes suspects instead of dead letters. Jobs that must run only *once* cannot be spared, so
- * they do not run beside a job that is at risk.
- */
 export class Isolation {
   readonly members = new Set<IsolationMember>();
   readonly #waiting = new Set<Turn>();

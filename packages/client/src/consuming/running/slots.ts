@@ -1,3 +1,4 @@
+import type { RequestGate } from '../receiving/poller.ts';
 import type { Member, Share, SharedSlots } from '../shared-slots.ts';
 
 /** Counts the concurrency slots of a consumer. Only `HandlerRun` takes and returns them. */
@@ -6,6 +7,8 @@ export class Slots {
   limit: number;
   /** Exists if each run also needs one of the shared slots. */
   share: Share | undefined;
+  /** Ties the consumer's requests to its turns, if it has a `share`. */
+  gate: RequestGate | undefined;
   readonly #onFree: () => void;
   #taken = 0;
 
@@ -21,11 +24,24 @@ export class Slots {
   }
 
   join(shared: SharedSlots, demand: Omit<Member, 'countTaken' | 'countAllowed'>): void {
-    this.share = shared.join({
+    const share = shared.join({
       ...demand,
       countTaken: () => this.#taken,
       countAllowed: () => this.limit - this.#taken,
     });
+    this.share = share;
+    this.gate = {
+      beforeRequests: () => {
+        share.assign();
+        return !share.hasTurn;
+      },
+      onRefused: () => share.endTurn(true),
+      onEnded: (wasFull) => {
+        // The new jobs start first, so that the consumer keeps no slot for a batch that must still wait.
+        this.#onFree();
+        share.endTurn(!wasFull);
+      },
+    };
   }
 
   take(): void {
