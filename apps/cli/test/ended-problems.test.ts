@@ -91,7 +91,15 @@ describe('an outage that has ended', () => {
 describe('rrmq problems --ended', () => {
   const since = '2026-01-01T10:00:00.000Z';
   const endedAt = '2026-01-01T11:00:00.000Z';
-  const base = { id: 'a', severity: 'warning', summary: 'It failed.', since, topic: 't' };
+  const base = {
+    id: 'a',
+    severity: 'warning',
+    summary: 'It failed.',
+    title: 'It failed.',
+    adviceItems: [],
+    since,
+    topic: 't',
+  };
   const paused = {
     ...base,
     kind: 'topic-paused',

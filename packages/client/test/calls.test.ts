@@ -71,14 +71,6 @@ describe('topics.create', () => {
     });
   });
 
-  it('succeeds when the topic exists after an attempt whose response was lost', async () => {
-    fixture().cluster.faults.push({ kind: 'reset', applied: true });
-    expect(await fixture().connect().topics.create('t')).toMatchObject({
-      name: 't',
-      created: true,
-    });
-  });
-
   it('is retried after 504', async () => {
     const { cluster } = fixture();
     cluster.faults.push({ kind: 'refuse', code: 'not-committed-in-time', applied: false });

@@ -10,8 +10,10 @@ const PROBLEM = {
   kind: 'disk-low',
   severity: 'warning',
   summary: 'Low.',
+  title: 'Low.',
   since: '2026-12-18T04:57:11.900Z',
   advice: '',
+  adviceItems: [],
 };
 const LIST = { problems: [PROBLEM], total: 1 };
 

@@ -1,12 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it } from '@jest/globals';
-import { connect, type ConnectOptions, type RrmqClient } from '@rrmq/client';
+import { connect, type RrmqClient } from '@rrmq/client';
 import { errorOf } from './support/fixture.ts';
 import { topicBody } from './support/topic-body.ts';
-import { json, problem, type Seen, V1Node } from './support/v1-node.ts';
-
-/** Version 1 of topic 1. A change made with this precondition produces version 2. */
-const ifMatch = { number: 1, version: 1 };
+import { json, type Seen, V1Node } from './support/v1-node.ts';
 
 /** Simulates a slow node that succeeds only if the request's timeout is at least `clientWaitMs`. */
 const whenPatient =
@@ -59,50 +56,6 @@ describe('A slow node', () => {
     await using client = connect(node.url, { timeoutMs: 9000 });
     expect(await client.tokens.create({ name: 'a', scopes: ['admin'] })).toEqual(body);
     expect(node.seen).toHaveLength(1);
-  });
-});
-
-describe('A change whose response was lost, on a leader that ignores its idempotency key', () => {
-  const lossy: ConnectOptions = { retryDelayMs: 1 };
-
-  /** Drops the first response and rejects the retry. A dry run returns `dryVersion`. */
-  const losing = (code: 'version-mismatch' | 'topic-exists', dryVersion = 2) =>
-    V1Node.start(function answer({ call }, response) {
-      const version = call.includes('dryRun') ? dryVersion : 2;
-      if (call.includes('dryRun') || call.startsWith('GET')) {
-        return json(response, 200, { ...topicBody('t'), version });
-      }
-      isLost = !isLost;
-      if (isLost) response.socket?.destroy();
-      else problem(response, code);
-    });
-  let isLost = false;
-
-  it('is recognized by the version that it produced', async () => {
-    await using node = await losing('version-mismatch');
-    await using client = connect(node.url, lossy);
-    const { topics } = client;
-    expect(await topics.update('t', { leaseMs: 5000 }, { ifMatch })).toMatchObject({ version: 2 });
-    expect(await topics.put('t', { leaseMs: 5000 }, { ifMatch })).toMatchObject({ version: 2 });
-  });
-
-  it('fails when another change came first', async () => {
-    await using node = await losing('version-mismatch', 3);
-    await using client = connect(node.url, lossy);
-    const error = await errorOf(client.topics.update('t', { leaseMs: 5000 }, { ifMatch }));
-    expect(error).toMatchObject({ code: 'version-mismatch', outcome: 'unknown' });
-  });
-
-  it('succeeds when the created topic exists', async () => {
-    await using there = await losing('topic-exists');
-    await using creating = connect(there.url, lossy);
-    expect(await creating.topics.create('t')).toMatchObject({ name: 't', created: true });
-  });
-
-  it('still fails when no response was lost', async () => {
-    await using node = await V1Node.start((_, response) => problem(response, 'unknown-topic'));
-    await using client = connect(node.url, lossy);
-    expect(await errorOf(client.topics.delete('t'))).toMatchObject({ code: 'unknown-topic' });
   });
 });
 

@@ -69,14 +69,6 @@ describe.each<[string, string, (t: Awaited<ReturnType<typeof start>>) => unknown
     expect(await t.list()).toEqual([]);
     expect(await readAll()).not.toContain(PRIVATE);
   });
-
-  it('has its own kind for the SDK of the latest release', async () => {
-    await using t = await start();
-    cause(t);
-    const Prefer =
-      'problems=all, problem-kinds=2, problem-kinds=3, problem-kinds=4, problem-kinds=any';
-    expect(await t.list({ 'User-Agent': 'rrmq-client/4', Prefer })).toMatchObject([{ kind }]);
-  });
 });
 
 describe('backups that cannot be deleted', () => {

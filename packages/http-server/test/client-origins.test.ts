@@ -103,11 +103,11 @@ describe('a node without an admin token', () => {
   });
 
   it.each([
-    ['127.0.0.1', 200],
-    [REMOTE, 401],
-  ])('responds to a follower that reports the client %s with %i', async (client, status) => {
+    [{}, 200],
+    [{ 'RRMQ-Remote': 'yes' }, 401],
+  ])('responds to a follower that adds %j with %i', async (head, status) => {
     await using node = await startWithTopic();
-    expect(await probe(node, { 'RRMQ-Hops': '1', 'RRMQ-Client': client })).toEqual([status]);
+    expect(await probe(node, { 'RRMQ-Hops': '1', ...head })).toEqual([status]);
   });
 });
 

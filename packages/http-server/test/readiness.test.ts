@@ -85,10 +85,10 @@ describe('/readyz?verbose', () => {
 
 describe('a node below the lowest served version', () => {
   const ADVICE =
-    'This node does not serve until it reaches cluster version 24. If "rrmq cluster status" shows a lower version, make this node the leader with "rrmq cluster transfer --to ID".';
+    'This node does not serve until it reaches cluster version 27. If "rrmq cluster status" shows a lower version, make this node the leader with "rrmq cluster transfer --to ID".';
 
   async function startAt21() {
-    const group = await TestGroup.start(21, 24);
+    const group = await TestGroup.start(21, 27);
     const queue = group.machine;
     const serving = createServingGroup(group, queue, new NodeTimers());
     const node = await startNode({}, { group: serving, admin: group, queue });
@@ -97,12 +97,12 @@ describe('a node below the lowest served version', () => {
       group,
       raise: () =>
         new Promise((resolve) => {
-          group.propose(encodeCommand({ kind: 'raise-version', version: 24 }), resolve);
+          group.propose(encodeCommand({ kind: 'raise-version', version: 27 }), resolve);
         }),
       /** Makes node 2 the leader, with an optional hold. */
       follow(held?: number) {
         group.overrides = { role: 'follower', leader: group.status().members[1] };
-        const members = [{ id: nodeId(2), offer: { supported: 24, held } }];
+        const members = [{ id: nodeId(2), offer: { supported: 27, held } }];
         group.gaugeOverrides = { versions: { current: 21, members } };
       },
       [Symbol.asyncDispose]: () => node[Symbol.asyncDispose](),

@@ -118,14 +118,13 @@ describe.each([VERSION_MIN, VERSION_MAX])('a retry with an age at version %i', (
     expect(readyIn(t)).toBe(1);
   });
 
-  it('survives a flood of publishes only if they have their own pool', async () => {
+  it('survives a flood of publishes because they have their own pool', async () => {
     await using t = await start(version);
     const { group } = t.node;
     const publish = (head: object) => refusal(t.post('messages', { body: 1 }, head));
     const expectPurge = async () => {
       const { text } = await t.post('purge', {}, retry(60_000));
-      const expected = version === VERSION_MIN ? { code: 'request-forgotten' } : { purged: 2 };
-      expect(json(text)).toMatchObject(expected);
+      expect(json(text)).toMatchObject({ purged: 2 });
     };
     await purgeAndPublish(t);
     await t.publish({ body: 1 }, { 'Idempotency-Key': 'p' });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { FEATURES, VERSION_MIN } from '@rrmq/contract/features';
+import { FEATURES } from '@rrmq/contract/features';
 import {
   type TopicSetting,
   buildSettings,
@@ -8,7 +8,7 @@ import {
   topicSettings,
 } from '@rrmq/contract/internal';
 import { type JsonSchema, openApiDocument } from '@rrmq/contract/openapi';
-import { type TopicSettings, VERSION_MAX, commandVersion, defaultTopicSettings } from '@rrmq/queue';
+import { type TopicSettings, commandVersion, defaultTopicSettings } from '@rrmq/queue';
 import { settingsOf } from '../src/calls/topics/topic-body.ts';
 import { ErrorReply } from '../src/replies/reply.ts';
 
@@ -25,9 +25,9 @@ function listFields({ properties = {}, anyOf = [] }: JsonSchema, prefix = ''): s
 }
 
 /** Converts values by path to the settings of the queue, as a PUT request does. */
-function convert(values: Readonly<Record<string, unknown>>, version = VERSION_MAX): TopicSettings {
+function convert(values: Readonly<Record<string, unknown>>): TopicSettings {
   const body = putTopicBodySchema.parse(buildSettings(({ path }) => values[path]));
-  const settings = settingsOf(body, undefined, { version });
+  const settings = settingsOf(body, undefined);
   if (settings instanceof ErrorReply) throw new Error('The settings were rejected.');
   return settings;
 }
@@ -84,9 +84,10 @@ describe('the table of topic settings', () => {
   it.each(changes)(
     "has the queue's version for $path set to $value",
     ({ path, value, feature }) => {
-      const others = prerequisites(path);
-      const settings = convert({ ...others, [path]: value }, VERSION_MIN);
-      expect(settings).not.toEqual(convert(others, VERSION_MIN));
+      // This setting is on by default, and would hide the version of every older one.
+      const others = { ...prerequisites(path), 'keys.holdDuringCalls': false };
+      const settings = convert({ ...others, [path]: value });
+      expect(settings).not.toEqual(convert(others));
       expect(commandVersion({ kind: 'create-topic', topic: 't', settings })).toBe(
         FEATURES[feature],
       );

@@ -53,7 +53,7 @@ describe('the limits of a topic', () => {
   });
 
   it('require cluster version 5, unless they are the defaults', async () => {
-    await using t = await TopicCalls.start();
+    await using t = await TopicCalls.start({ keys: { holdDuringCalls: false } });
     const put = async (peer: number, body: object) => {
       t.node.group.awaitUpgrade({ supported: peer });
       return refusal(t.node.call('PUT', PATH, body));

@@ -37,16 +37,13 @@ describe('keys.holdDuringCalls', () => {
 
   it('stays off in a topic from cluster version 24 until a request turns it on', async () => {
     await using t = await JobCalls.start({}, {}, 24);
-    await t.ok('PUT', 'topics/old', {});
-    expect(await readSetting(t, 'old')).toBeUndefined();
-    const on = { keys: { holdDuringCalls: true } };
-    expect(await t.send('PATCH', 'topics/old', on)).toMatchObject({ code: 'member-outdated' });
+    await t.node.group.run({ kind: 'create-topic', topic: 'old' });
     await t.node.group.run({ kind: 'raise-version', version: VERSION_MAX });
     await t.ok('PUT', 'topics/old', { maxFailures: 2 });
     await t.ok('PUT', 'topics/old', { keys: { rate: null } }, { 'If-Match': '*' });
     await t.ok('PATCH', 'topics/old', { maxFailures: 3 });
     expect([await readSetting(t, 'old'), await isHeld(t, 'old')]).toEqual([false, false]);
-    await t.ok('PATCH', 'topics/old', on);
+    await t.ok('PATCH', 'topics/old', { keys: { holdDuringCalls: true } });
     expect(await readSetting(t, 'old')).toBeUndefined();
   });
 });

@@ -36,19 +36,11 @@ describe('a step', () => {
     expect(refusal).toMatchObject({ code: 'member-outdated' });
   });
 
-  it('shows that it is strict, unless the upgrade is not finalized', async () => {
-    const record = async (calls: JobCalls) => {
-      const body = { token: await leaseNew(calls), steps: [{ ...RUN, after: 0 }] };
-      await calls.ok('POST', 'topics/orders/steps', body, { Prefer: 'steps=strict' });
-    };
+  it('shows that it is strict', async () => {
     await using t = await JobCalls.start();
-    await record(t);
+    const body = { token: await leaseNew(t), steps: [{ ...RUN, after: 0 }] };
+    await t.ok('POST', 'topics/orders/steps', body, { Prefer: 'steps=strict' });
     expect(await listSteps(t)).toMatchObject({ steps: [{ strict: true }] });
-    await using older = await JobCalls.start({}, {}, FEATURES.strictSteps - 1);
-    await record(older);
-    expect(await listSteps(older)).toMatchObject({
-      steps: [expect.not.objectContaining({ strict: true })],
-    });
   });
 
   it('shows its guard, which needs a newer cluster', async () => {

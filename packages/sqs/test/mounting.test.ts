@@ -70,7 +70,8 @@ describe('the client port', () => {
   });
 
   it('explains that the cluster lacks a feature that an action needs', async () => {
-    await using node = await withQueue({ heldVersion: 8 });
+    await using node = await startNode({ heldVersion: 8 });
+    await node.propose({ kind: 'create-topic', topic: 'orders' });
     const input = { QueueUrl: 'orders', Tags: { team: 'shop' } };
     const { status, code, text } = await node.json('TagQueue', input);
     expect([status, code]).toEqual([400, 'AWS.SimpleQueueService.UnsupportedOperation']);

@@ -7,7 +7,7 @@ import { firstLineOf, printable } from '../messages/reason.tsx';
 import { CLUSTER_HREF, route, searchHref, topicHref } from '../route.ts';
 import type { Count, TopicWork } from './affected-work.ts';
 import { type Problem, dropRepeats } from './problem-groups.ts';
-import { type AdviceItem, isCaveat, labelOf, listAdvice, toneOf } from './problem-text.ts';
+import { type AdviceItem, isCaveat, labelOf, toneOf } from './problem-text.ts';
 
 interface HeadingProps {
   readonly topic: string | undefined;
@@ -66,7 +66,7 @@ function Line({ problem, children }: { problem: Problem; children: ComponentChil
         {label.replace(/^(?!onDead)./, (first) => first.toUpperCase())}
       </b>{' '}
       <span>
-        <TextWithTimes text={printable(problem.title ?? problem.summary)} />
+        <TextWithTimes text={printable(problem.title)} />
         {children}
       </span>
     </p>
@@ -80,7 +80,7 @@ interface AdviceProps {
 
 /** Shows advice, and links its request for a review to the dead letters from before the outage. */
 export function Advice({ items, problems }: AdviceProps) {
-  const late = problems.filter((each) => listAdvice(each).some(isCaveat));
+  const late = problems.filter((each) => each.adviceItems.some(isCaveat));
   const [until] = late.flatMap(({ jobs }) => jobs?.since ?? []).toSorted();
   const href = searchHref({ topic: late[0]?.topic, state: 'dead', until, only: 'jobs' });
   return (

@@ -3,10 +3,7 @@ import { formatSpan, percentText } from '../format.ts';
 import { ALERTS } from '../topics/setting-groups.ts';
 import { type Problem, dropRepeats } from './problem-groups.ts';
 
-export type AdviceItem = NonNullable<Problem['adviceItems']>[number];
-
-export const listAdvice = ({ advice, adviceItems }: Problem): AdviceItem[] =>
-  adviceItems ?? [{ code: 'fix', text: advice }];
+export type AdviceItem = Problem['adviceItems'][number];
 
 export const labelOf = ({ kind }: Problem): string =>
   kind === 'dead-hook-failing' ? 'onDead failing' : kind.replaceAll('-', ' ');
@@ -28,9 +25,9 @@ export function mergeAdvice(problems: readonly Problem[]): AdviceItem[] {
   const startOf = ({ jobs }: Problem): string => jobs?.since ?? '';
   const byStart = problems
     .toSorted((a, b) => startOf(a).localeCompare(startOf(b)))
-    .flatMap(listAdvice);
+    .flatMap(({ adviceItems }) => adviceItems);
   const items = problems
-    .flatMap(listAdvice)
+    .flatMap(({ adviceItems }) => adviceItems)
     .map((item) => (namesStart(item) && byStart.find(({ code }) => code === item.code)) || item);
   return dropRepeats(items, ({ text }) => text);
 }

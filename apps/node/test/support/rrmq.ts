@@ -1,4 +1,4 @@
-import { type Exit, Program } from '@rrmq/test-support/program';
+import { type Exit, Program, THIS_RELEASE } from '@rrmq/test-support/program';
 
 /** The result of a CLI command. */
 export interface Ran {
@@ -12,9 +12,10 @@ export async function rrmq(
   urls: readonly string[],
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
+  release = THIS_RELEASE,
 ): Promise<Ran> {
   const all = { RRMQ_URL: urls.join(','), ...env };
-  await using program = new Program(args, { program: 'rrmq', cwd: '.', env: all });
+  await using program = new Program(args, { program: 'rrmq', release, cwd: '.', env: all });
   const { code } = await program.exited;
   return { code, stdout: program.stdout, stderr: program.stderr };
 }

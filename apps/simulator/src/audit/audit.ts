@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { has } from '@rrmq/contract/features';
 import {
   type DecodedCommand,
   type QueueMachine,
@@ -240,7 +239,7 @@ export class Audit {
       if (!result.ok) return true;
       this.#requests.set(key, { command, hash, result, at });
       const isTraffic = once.isTraffic ?? ['receive', 'pop', 'settle'].includes(once.command.kind);
-      if (isTraffic && has(machine, 'trafficKeys')) this.#newestTrafficKey = key;
+      if (isTraffic) this.#newestTrafficKey = key;
       return true;
     };
     if (before === undefined || at >= before.at + REQUEST_MS) return remember();

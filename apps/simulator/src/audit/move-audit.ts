@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import type { Delivery, QueueResult, QueueView } from '@rrmq/queue';
 import {
   type DecodedMessage,
@@ -139,10 +138,7 @@ export class MoveAudit {
     if (action === 'ack') this.#expected.splice(this.#expected.indexOf(body), 1);
     if (held.state === 'leased' && (held.until ?? 0) > now.at) return;
     const hasLateAcks = late ?? now.view.topic(topic)?.settings.lateAcks;
-    const mayBeLate =
-      action === 'ack'
-        ? (hasLateAcks ?? has(now.view, 'expiredAcks'))
-        : action === 'extend' && hasLateAcks;
+    const mayBeLate = action === 'ack' || (action === 'extend' && hasLateAcks);
     if (!mayBeLate) this.#fail(`the ${action} of ${body} took effect after its lease had ended`);
     this.#coverage.add(action === 'ack' ? 'late-ack' : 'late-extension');
   }

@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import { has } from '@rrmq/contract/features';
 import type {
   Attributes,
   Message,
@@ -222,7 +221,7 @@ export function settlementViolation(settling: Settling, now: Step): string | und
 function successViolation(
   { item, result }: Settling,
   lease: Lease,
-  { at, gapMs, view }: Step,
+  { at, gapMs }: Step,
 ): string | undefined {
   const { tracked, settledAs } = lease;
   if (result.ok && result.already) {
@@ -234,8 +233,7 @@ function successViolation(
   if (tracked.lease !== lease) return 'succeeded after the message was redelivered';
   const end = endOf(lease, gapMs);
   if (end > at) return undefined;
-  if (item.action !== 'ack' || !has(view, 'expiredAcks'))
-    return `succeeded ${at - end} ms after the lease expired`;
+  if (item.action !== 'ack') return `succeeded ${at - end} ms after the lease expired`;
   if (lease.isOutdated) return 'succeeded after the message was changed';
   return tracked.end && `succeeded after the message had ended (${tracked.end})`;
 }

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import type { Delivery, Message, TopicSettings } from '@rrmq/queue';
 import {
   type ChangeMessage,
@@ -175,7 +174,7 @@ export class TopicAudit {
     const notBefore = delayMs === undefined ? (message.deliverAt ?? 0) : at + delayMs;
     const dueAt =
       message.deliverAt === undefined ? notBefore : message.deliverAt + now.view.aheadMs;
-    const startsWhenDue = message.ttlMs === undefined && has(now.view, 'dueTtls');
+    const startsWhenDue = message.ttlMs === undefined;
     const expiresAt =
       ttlMs === undefined ? undefined : Math.max(at, startsWhenDue ? dueAt : at) + ttlMs;
     const rememberedUntil = at + this.settings.dedupMs;
@@ -198,7 +197,7 @@ export class TopicAudit {
   #requireDedupExpired(before: Tracked, now: Step): void {
     const leftMs = before.rememberedUntil - now.at;
     const exists = now.view.message(this.name, before.sequence) !== undefined;
-    const mayBeFreed = has(now.view, 'freedDedupIds') && before.end !== 'acked';
+    const mayBeFreed = before.end !== 'acked';
     if ((leftMs <= 0 || mayBeFreed) && !exists) return;
     const why = exists
       ? 'is still in the topic'

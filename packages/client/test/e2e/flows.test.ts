@@ -106,8 +106,7 @@ describe('a flow', () => {
     using proxy = await new RecordingProxy(queue.url).listen();
     const { intercept } = proxy;
     proxy.intercept = async (exchange) => {
-      const isCancel = exchange.method === 'DELETE' && !exchange.path.includes('dryRun');
-      if (!isCancel || second !== first) return intercept(exchange);
+      if (exchange.method !== 'DELETE' || second !== first) return intercept(exchange);
       (await exchange.forward()).resume();
       second = await until('the ID is free', async () => {
         const flow = await publish();
@@ -140,7 +139,7 @@ describe('a flow', () => {
     },
   );
 
-  it('is canceled by dedup ID although the client closes during the lookup', async () => {
+  it('is canceled by dedup ID although the client closes during the request', async () => {
     await client.topics.create('closing', {}, { ifNotExists: true });
     const ref = { dedupId: 'closing' };
     const { id } = await client.flows.publish([{ name: 'a', topic: 'closing', body: 1 }], ref);

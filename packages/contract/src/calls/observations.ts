@@ -131,33 +131,30 @@ const clusterProblemSchema = object({
   ],
   severity: z.enum(['critical', 'warning']),
   summary: [anyString, 'What is failing, in one or two sentences.'],
-  // A leader of the previous release sends neither `title` nor `adviceItems` during an upgrade.
   title: [
-    anyString.exactOptional(),
+    anyString,
     'The summary without its topic and its threshold, for a line below the name of the topic. It is in the past tense if the problem has ended.',
   ],
   since: [timeSchema, 'Earliest time at which the problem is known to have existed.'],
   error: [anyString.exactOptional(), 'Root cause of the failures, on one line.'],
   advice: [anyString, 'What would help.'],
   adviceItems: [
-    z
-      .array(
-        object({
-          code: [
-            z.enum([
-              'fix',
-              'recover',
-              'raise-threshold',
-              'outage-start',
-              'missed-start',
-              'review-earlier',
-            ]),
-            '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. Later releases can add codes.',
-          ],
-          text: anyString,
-        }),
-      )
-      .exactOptional(),
+    z.array(
+      object({
+        code: [
+          z.enum([
+            'fix',
+            'recover',
+            'raise-threshold',
+            'outage-start',
+            'missed-start',
+            'review-earlier',
+          ]),
+          '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. Later releases can add codes.',
+        ],
+        text: anyString,
+      }),
+    ),
     'The parts of `advice`, in order.',
   ],
   command: [

@@ -43,7 +43,7 @@ export const rootCalls: RootHandlers = {
   createTopic(call, { topic }) {
     const { queue } = call.node;
     const create = () =>
-      propose(call, { kind: 'create-topic', topic, settings: newTopicSettings(queue) }, (result) =>
+      propose(call, { kind: 'create-topic', topic, settings: newTopicSettings }, (result) =>
         done(call, result, topic),
       );
     if (!queue.has(topic)) return create();

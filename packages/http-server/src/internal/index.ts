@@ -5,5 +5,4 @@ export { ANY_TOPIC, type Transfer, findMissingScope } from '../access/transfers.
 export type { Applied, AwsCall, LeasedBatch } from '../aws/aws-call.ts';
 export type { AwsDialect, AwsReply, NodeProblem } from '../aws/dialect.ts';
 export { findDuplicateField } from '../json/duplicate-fields.ts';
-export { selectJobId } from '../json/job-ids.ts';
 export { isJson } from '../json/parse-json.ts';

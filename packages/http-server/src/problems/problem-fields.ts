@@ -1,7 +1,7 @@
 // Converts a finding to the fields of the API. Programs get the same text in parts, so that none parses our sentences.
 import type { ClusterProblem } from '@rrmq/contract/internal';
 
-export type AdviceItem = NonNullable<ClusterProblem['adviceItems']>[number];
+export type AdviceItem = ClusterProblem['adviceItems'][number];
 
 /** Chooses between the forms of a verb for a current and for an ended problem. */
 export type Tense = (present: string, past: string) => string;

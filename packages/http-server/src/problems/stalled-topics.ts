@@ -172,7 +172,7 @@ function findBlockedKey(examined: Examined): Finding | undefined {
     return undefined;
   const { key } = blocked;
   const isStep = holder.state === 'waiting';
-  const id = getJobId(queue, topic.number, holder.message);
+  const id = getJobId(topic.number, holder.message);
   const describe = (subject: string): Pick<Fields, 'title' | 'summary'> => ({
     title: (tense) =>
       `${subject} ${tense('is', 'was')} blocked by a failing job, which ${tense('holds', 'held')} back ${formatCount(blocked.ready, 'ready job')}.`,

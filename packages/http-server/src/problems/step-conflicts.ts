@@ -19,7 +19,7 @@ export function findConflicts(
     const job = queue.jobs.find(message);
     if (job?.topic !== topic.name || job.peeked.message.sequence !== conflict.sequence) return [];
     if (job.peeked.state === 'completed' || job.peeked.state === 'dead') return [];
-    return { ...conflict, id: toJobId(queue, message, originalIdOf(job)) };
+    return { ...conflict, id: toJobId(message, originalIdOf(job)) };
   });
   const last = waiting.at(-1);
   if (last === undefined) return undefined;

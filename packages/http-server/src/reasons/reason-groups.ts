@@ -1,7 +1,6 @@
 // Decides which group a failure belongs to. Listing a group and selecting it both use `findCause`, so they agree.
 import { createHash } from 'node:crypto';
 import { SEARCH_BYTES_MAX } from '@rrmq/contract';
-import type { Versioned } from '@rrmq/contract/features';
 import type { DeadReason } from '@rrmq/contract/internal';
 import type { QueueView, TopicView } from '@rrmq/queue';
 import type { JobId, PeekedMessage } from '@rrmq/queue/internal';
@@ -108,7 +107,7 @@ export class ReasonGroup {
     if (count > 0 || this.#names.size < NAMES_COUNTED_MAX) this.#names.set(name, count + 1);
   }
 
-  describe(queue: Clocks & Versioned): DeadReason {
+  describe(queue: Clocks): DeadReason {
     const names = Array.from(this.#names, ([name, count]) => ({ name, count }))
       .toSorted((a, b) => b.count - a.count)
       .slice(0, NAMES_SHOWN_MAX);
@@ -116,7 +115,7 @@ export class ReasonGroup {
       reason: this.#reason ?? '',
       count: this.count,
       lastAt: timeText(this.lastAt, queue),
-      exampleId: toJobId(queue, this.#last, this.#lastOriginal),
+      exampleId: toJobId(this.#last, this.#lastOriginal),
       ...(names.length > 0 && { names }),
       ...(this.#parked.size > 0 && {
         parked: Array.from(this.#parked, ([topic, count]) => ({ topic, count })),

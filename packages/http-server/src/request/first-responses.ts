@@ -34,8 +34,8 @@ function toFirstReply(value: object): Reply {
 }
 
 /**
- * Returns the request hash under which an error is stored. During a rolling upgrade, a leader of the
- * previous release would take the stored error for a result. With another hash, it refuses the key.
+ * Returns the request hash under which an error is stored. It differs from the request's own hash,
+ * so that no lookup takes the stored error for the result of the request's command.
  */
 const errorHashOf = (call: Call): Buffer => Buffer.from(requestHashOf(call).map((byte) => ~byte));
 

@@ -1,4 +1,4 @@
-import { FEATURES, type Feature, type Versioned, has, newerFeature } from '@rrmq/contract/features';
+import { FEATURES, type Feature, has, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
 import {
@@ -212,11 +212,11 @@ export const defaultTopicSettings: TopicSettings = {
   },
 };
 
-/** Returns the settings that the APIs give a new topic by default. */
-export const newTopicSettings = (cluster: Versioned): TopicSettings =>
-  has(cluster, 'orderedKeys')
-    ? { ...defaultTopicSettings, holdsKeysDuringCalls: true }
-    : defaultTopicSettings;
+/** The settings that the APIs give a new topic by default. */
+export const newTopicSettings: TopicSettings = {
+  ...defaultTopicSettings,
+  holdsKeysDuringCalls: true,
+};
 
 export const TOPIC_NAME = textWithin(1);
 

@@ -1,5 +1,5 @@
 // Maps queue attributes to topic settings. An attribute without a native setting is stored in a tag.
-import { type QueueView, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
 import {
   IN_FLIGHT_MAX,
   LEASE_MS_MIN,
@@ -207,8 +207,8 @@ export function withAttributes(queue: Queue, given: ReadonlyMap<string, string>)
 }
 
 /** Returns the settings of a new queue without attributes. */
-export const defaultSettingsOf = (name: string, cluster: QueueView): TopicSettings => ({
-  ...newTopicSettings(cluster),
+export const defaultSettingsOf = (name: string): TopicSettings => ({
+  ...newTopicSettings,
   maxFailures: Infinity,
   ttlMs: RETENTION_SECONDS_DEFAULT * 1000,
   onExpiry: 'discard',

@@ -54,7 +54,7 @@ export const createQueue: Action = action({
         return created;
       }
       context.require('manage', name);
-      const queue = { context, name, settings: defaultSettingsOf(name, context.queue) };
+      const queue = { context, name, settings: defaultSettingsOf(name) };
       const settings = withUserTags(name, withAttributes(queue, Attributes), tags);
       const command = { kind: 'create-topic', topic: name, settings } as const;
       const { result } = await context.propose(command);

@@ -1,4 +1,3 @@
-import { selectJobId } from '@rrmq/http-server/internal';
 import type { TopicView } from '@rrmq/queue';
 import { toWallTime } from '@rrmq/queue/internal';
 import { type Action, action } from '../action.ts';
@@ -138,7 +137,7 @@ function presenterOf(context: Context, topic: TopicView, given: Values<typeof in
     all.map(({ message, token, deliveries }) => {
       const { origin, links } = message.job ?? {};
       const stored = origin ?? { topicNumber: topic.number, sequence: message.sequence };
-      const { topicNumber, sequence } = selectJobId(context.queue, stored, links?.original);
+      const { topicNumber, sequence } = links?.original ?? stored;
       const id = uuidOf(context, topicNumber, sequence);
       const received = { context, topic: topic.name, id, at, message, token, deliveries };
       const Attributes = new Map<string, string>();

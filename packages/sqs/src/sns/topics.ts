@@ -102,7 +102,7 @@ export const createTopic: Action = action({
     }
     const given = [...Attributes].filter(([attribute]) => attribute !== 'FifoTopic');
     const base = {
-      ...newTopicSettings(context.queue),
+      ...newTopicSettings,
       dedupMs: DEDUP_MS,
       dedupStrict: true,
     } as const;

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import { type Message, messageId } from '@rrmq/queue';
 import type { DecodedMessage } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
@@ -139,8 +138,7 @@ export class ArrivalAudit {
       }
       return item.publish.flatMap(({ topic, message }) => {
         const own = entry.before.messages.get(settling.id);
-        if (own !== undefined && has(entry.now.view, 'successorJobs'))
-          this.#endWindow(own, message.dedupId);
+        if (own !== undefined) this.#endWindow(own, message.dedupId);
         const arrivals = this.#publish(entry, topic, message);
         this.#coverage.add(arrivals.length === 0 ? 'follow-up-duplicate' : 'follow-up-published');
         if (arrivals.length > 1) this.#coverage.add('follow-up-copied');
@@ -197,8 +195,8 @@ export class ArrivalAudit {
 
   /** Lets the dedup IDs of the jobs that an entry has removed without an ack be used again. */
   #endWindows(entry: JobEntry, gone: readonly SeenMessage[]): void {
-    const { command, settlings, now } = entry;
-    if (!has(now.view, 'freedDedupIds') || command.kind === 'pop') return;
+    const { command, settlings } = entry;
+    if (command.kind === 'pop') return;
     if (command.kind === 'remove' && command.freeDedupId === false) return;
     for (const seen of gone) {
       const isAcked = settlings.some(

@@ -104,7 +104,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
     const mayRead = !isHidden(call, child.topic, topics);
     if (!mayRead && result !== undefined) return forbidden('read', child.topic);
     const reason = mayRead ? child.reason : undefined;
-    const fields = JSON.stringify({ index, ...describeChild(call, child), resultDropped, reason });
+    const fields = JSON.stringify({ index, ...describeChild(child), resultDropped, reason });
     texts.push(`${fields.slice(0, -1)}${storedText('result', result)}}`);
     bytes += fields.length + (result?.length ?? 0);
   }

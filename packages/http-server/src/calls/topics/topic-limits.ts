@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Versioned } from '@rrmq/contract/features';
 import { type PutTopicBody, type RateBody, defaultBurst } from '@rrmq/contract/internal';
 import type { TopicSettings } from '@rrmq/queue';
 import {
@@ -42,10 +41,10 @@ export const withoutDefaultBurst = ({ burst, ...rate }: Rate): RateBody =>
   burst === defaultBurst(rate) ? rate : { ...rate, burst };
 
 /** Reads the limits from a request body. Defaults are omitted, so that equal settings are stored alike. */
-export function parseLimits(body: PutTopicBody, cluster: Versioned): Pick<TopicSettings, Names> {
+export function parseLimits(body: PutTopicBody): Pick<TopicSettings, Names> {
   const { concurrency = null, rate = null, onCopied = 'keep' } = body;
   const keys = parseKeyLimits(body.keys ?? {});
-  const { holdDuringCalls = newTopicSettings(cluster).holdsKeysDuringCalls } = body.keys ?? {};
+  const { holdDuringCalls = newTopicSettings.holdsKeysDuringCalls } = body.keys ?? {};
   return {
     ...(concurrency !== null && { concurrency }),
     ...(rate !== null && { rate: parseRate(rate) }),

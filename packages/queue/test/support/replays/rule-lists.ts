@@ -14,8 +14,6 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
     'It changes only `advances`, a local field of the result that estimates how many `advance` commands must follow.',
   'deliversDuringReview: deliveryDuringKeyReview':
     'The check in `deliverableIn` already prevents these deliveries. This one only changes how soon the leader proposes an `advance` command.',
-  'newTopicSettings: orderedKeys':
-    'Only the APIs call it, to choose the settings that they put into a command.',
 
   // These checks do not change the replicated state.
   'emptyState: packedDedupIds':
