@@ -1,4 +1,4 @@
-import { FEATURES, type Feature, has, newerFeature } from '@rrmq/contract/features';
+import { type Feature, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import type { ByteSink } from '../bytes/byte-writer.ts';
 import {
@@ -12,6 +12,7 @@ import {
   struct,
   textWithin,
   u32Within,
+  u64From,
   u64Within,
   where,
 } from '../bytes/layout.ts';
@@ -30,6 +31,7 @@ import {
 } from '../limits.ts';
 import { JITTER } from '../message/job-fields.ts';
 import { KEY_SETTINGS, type KeySettings, RATE, type Rate } from './limit-settings.ts';
+import { type SettingLayout, field, flag, inside } from './setting-layout.ts';
 
 /** The complete settings of a topic. Callers fill in omitted values from `defaultTopicSettings`. */
 export interface TopicSettings {
@@ -220,62 +222,176 @@ export const newTopicSettings: TopicSettings = {
 
 export const TOPIC_NAME = textWithin(1);
 
+const DEAD_LETTER_TARGET = struct<DeadLetterTarget>({ topic: TOPIC_NAME, restartTtl: BOOLEAN });
+
+const TAGS = where(
+  listOf(u32Within(1, TAGS_MAX), struct<Tag>({ name: textWithin(1), value: TEXT })),
+  (tags) =>
+    tags.every(({ name }, i) => name > (tags[i - 1]?.name ?? '')) &&
+    tags.reduce((sum, { name, value }) => sum + Buffer.byteLength(name + value), 0) <=
+      TAGS_BYTES_MAX,
+);
+
+const TTL = u64Within(1, TTL_MS_MAX);
+const BOUND = u64From(1);
+
+/** Jitter is stored in thousandths. */
+const roundsToZero = (jitter: number): boolean => Math.round(jitter * 1000) === 0;
+
+/** Committed log entries depend on every field of a row, so never change one after its release. */
 interface OptionalSetting {
   /** The bit that marks the setting as present. Bits are stored on disk, so never reuse one. */
   readonly bit: number;
   readonly feature: Feature;
-  /** Returns the value of the setting, or `undefined` or `false` if the setting is not stored. */
-  readonly get: (settings: TopicSettings) => unknown;
+  /** Whether the setting makes its topic keep job counters, which slow a plain topic down. */
+  readonly usesJobCounters: boolean;
+  readonly layout: SettingLayout<TopicSettings>;
 }
 
 type AlwaysStored = 'leaseMs' | 'maxFailures' | 'backoff' | 'onExpiry' | 'dedupMs' | 'limits';
 
-const OPTIONAL_SETTINGS = {
-  ttlMs: { bit: 0, feature: 'base', get: (s) => s.ttlMs },
-  maxMessages: { bit: 1, feature: 'base', get: (s) => s.limits.maxMessages },
-  maxBytes: { bit: 2, feature: 'base', get: (s) => s.limits.maxBytes },
-  maxMessageBytes: { bit: 3, feature: 'base', get: (s) => s.limits.maxMessageBytes },
-  concurrency: { bit: 4, feature: 'deliveryLimits', get: (s) => s.concurrency },
-  rate: { bit: 5, feature: 'deliveryLimits', get: (s) => s.rate },
-  keys: { bit: 6, feature: 'deliveryLimits', get: (s) => s.keys },
-  onCopied: { bit: 7, feature: 'subscriptions', get: (s) => s.onCopied === 'remove' },
-  retention: { bit: 8, feature: 'jobs', get: (s) => s.retention },
+/** The settings are encoded in the order of these rows, so add a new row at the end. */
+const OPTIONAL_SETTINGS: Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
+  Record<'retriesForever', OptionalSetting> &
+  Record<string, OptionalSetting> = {
+  ttlMs: { bit: 0, feature: 'base', usesJobCounters: false, layout: field('ttlMs', TTL) },
+  maxMessages: {
+    bit: 1,
+    feature: 'base',
+    usesJobCounters: false,
+    layout: inside('limits', field('maxMessages', BOUND)),
+  },
+  maxBytes: {
+    bit: 2,
+    feature: 'base',
+    usesJobCounters: false,
+    layout: inside('limits', field('maxBytes', BOUND)),
+  },
+  maxMessageBytes: {
+    bit: 3,
+    feature: 'base',
+    usesJobCounters: false,
+    layout: inside('limits', field('maxMessageBytes', BOUND)),
+  },
+  concurrency: {
+    bit: 4,
+    feature: 'deliveryLimits',
+    usesJobCounters: false,
+    layout: field('concurrency', u32Within(1, IN_FLIGHT_MAX)),
+  },
+  rate: { bit: 5, feature: 'deliveryLimits', usesJobCounters: false, layout: field('rate', RATE) },
+  keys: {
+    bit: 6,
+    feature: 'deliveryLimits',
+    usesJobCounters: false,
+    layout: field('keys', KEY_SETTINGS),
+  },
+  onCopied: {
+    bit: 7,
+    feature: 'subscriptions',
+    usesJobCounters: false,
+    layout: flag('onCopied', 'remove'),
+  },
+  retention: {
+    bit: 8,
+    feature: 'jobs',
+    usesJobCounters: true,
+    layout: field('retention', RETENTION),
+  },
   jitter: {
     bit: 9,
     feature: 'retryControl',
-    get: (s) => Math.round((s.backoff.jitter ?? 0) * 1000) !== 0,
+    usesJobCounters: true,
+    layout: inside('backoff', field('jitter', JITTER, roundsToZero)),
   },
-  retriesForever: { bit: 10, feature: 'retryControl', get: (s) => s.maxFailures === Infinity },
-  deadLetterTo: { bit: 11, feature: 'deadLetterTopics', get: (s) => s.deadLetterTo },
-  lateAcks: { bit: 12, feature: 'lateAcks', get: (s) => s.lateAcks },
-  dedupStrict: { bit: 13, feature: 'dedupStrict', get: (s) => s.dedupStrict },
-  delayMs: { bit: 14, feature: 'defaultDelay', get: (s) => Boolean(s.delayMs) },
-  tags: { bit: 15, feature: 'tags', get: (s) => Boolean(s.tags?.length) },
-  removesAll: { bit: 16, feature: 'removeUncopied', get: (s) => s.onCopied === 'remove-all' },
-  maxCrashes: { bit: 17, feature: 'crashLimits', get: (s) => s.maxCrashes },
-  deadRetention: { bit: 18, feature: 'deadRetention', get: (s) => s.deadRetention },
-  copyDeadTo: { bit: 19, feature: 'deadCopies', get: (s) => s.copyDeadTo },
-  holdsKeys: { bit: 20, feature: 'heldKeys', get: (s) => s.keys?.holdWhileWaiting },
-  keysByPriority: { bit: 21, feature: 'keyPriorities', get: (s) => s.keys?.byPriority },
-  alerts: { bit: 22, feature: 'alerts', get: (s) => s.alerts },
+  retriesForever: {
+    bit: 10,
+    feature: 'retryControl',
+    usesJobCounters: true,
+    layout: flag('maxFailures', Infinity),
+  },
+  deadLetterTo: {
+    bit: 11,
+    feature: 'deadLetterTopics',
+    usesJobCounters: true,
+    layout: field('deadLetterTo', DEAD_LETTER_TARGET),
+  },
+  lateAcks: { bit: 12, feature: 'lateAcks', usesJobCounters: true, layout: flag('lateAcks', true) },
+  dedupStrict: {
+    bit: 13,
+    feature: 'dedupStrict',
+    usesJobCounters: true,
+    layout: flag('dedupStrict', true),
+  },
+  delayMs: {
+    bit: 14,
+    feature: 'defaultDelay',
+    usesJobCounters: true,
+    layout: field('delayMs', u64Within(1, DELAY_MS_MAX), (ms) => ms === 0),
+  },
+  tags: {
+    bit: 15,
+    feature: 'tags',
+    usesJobCounters: true,
+    layout: field('tags', TAGS, (tags) => tags.length === 0),
+  },
+  removesAll: {
+    bit: 16,
+    feature: 'removeUncopied',
+    usesJobCounters: true,
+    layout: flag('onCopied', 'remove-all'),
+  },
+  maxCrashes: {
+    bit: 17,
+    feature: 'crashLimits',
+    usesJobCounters: true,
+    layout: field('maxCrashes', u32Within(1, FAILURES_MAX)),
+  },
+  deadRetention: {
+    bit: 18,
+    feature: 'deadRetention',
+    usesJobCounters: true,
+    layout: field('deadRetention', DEAD_RETENTION),
+  },
+  copyDeadTo: {
+    bit: 19,
+    feature: 'deadCopies',
+    usesJobCounters: true,
+    layout: field('copyDeadTo', struct({ topic: TOPIC_NAME })),
+  },
+  holdsKeys: {
+    bit: 20,
+    feature: 'heldKeys',
+    usesJobCounters: true,
+    layout: inside('keys', flag('holdWhileWaiting', true)),
+  },
+  keysByPriority: {
+    bit: 21,
+    feature: 'keyPriorities',
+    usesJobCounters: true,
+    layout: inside('keys', flag('byPriority', true)),
+  },
+  alerts: { bit: 22, feature: 'alerts', usesJobCounters: false, layout: field('alerts', ALERTS) },
   maxUnattendedMs: {
     bit: 23,
     feature: 'unattendedAlerts',
-    get: (s) => s.alerts?.maxUnattendedMs !== undefined,
+    usesJobCounters: false,
+    layout: inside('alerts', field('maxUnattendedMs', ALERT_DURATION)),
   },
-  holdsKeysDuringCalls: { bit: 24, feature: 'orderedKeys', get: (s) => s.holdsKeysDuringCalls },
-} satisfies Record<Exclude<keyof TopicSettings, AlwaysStored>, OptionalSetting> &
-  Record<string, OptionalSetting>;
-
-type OptionalName = keyof typeof OPTIONAL_SETTINGS;
-
-const hasFlag = (flags: number, name: OptionalName): boolean =>
-  (flags & (1 << OPTIONAL_SETTINGS[name].bit)) !== 0;
+  holdsKeysDuringCalls: {
+    bit: 24,
+    feature: 'orderedKeys',
+    usesJobCounters: false,
+    layout: flag('holdsKeysDuringCalls', true),
+  },
+};
 
 const ALL_OPTIONAL: readonly OptionalSetting[] = Object.values(OPTIONAL_SETTINGS);
 
+const hasBit = (flags: number, { bit }: OptionalSetting): boolean => (flags & (1 << bit)) !== 0;
+
 const listStored = (settings: TopicSettings): OptionalSetting[] =>
-  ALL_OPTIONAL.filter(({ get }) => (get(settings) ?? false) !== false);
+  ALL_OPTIONAL.filter(({ layout }) => layout.isStored(settings));
 
 const flagsOf = (settings: TopicSettings): number =>
   listStored(settings).reduce((flags, { bit }) => flags + 2 ** bit, 0);
@@ -292,15 +408,9 @@ export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
     ({ feature }) => feature === 'deliveryLimits' || feature === 'subscriptions',
   );
 
-/**
- * Returns whether a topic with these settings keeps job counters. Every setting that is as new as
- * jobs turns them on, except for the two that must not slow a plain topic down.
- */
-export const hasJobSettings = ({
-  alerts: _alerts,
-  holdsKeysDuringCalls: _holds,
-  ...settings
-}: TopicSettings): boolean => has(FEATURES[settingsFeature(settings)], 'jobs');
+/** Returns whether a topic with these settings keeps job counters. */
+export const hasJobSettings = (settings: TopicSettings): boolean =>
+  listStored(settings).some(({ usesJobCounters }) => usesJobCounters);
 
 /**
  * Returns the setting that cannot be combined with `keys.byPriority`, if any. A hold promises that the later jobs of its
@@ -319,119 +429,52 @@ export function findPriorityConflict({
 const EXPIRIES = ['dead-letter', 'discard'] as const;
 const OVERFLOWS = ['reject', 'drop-oldest', 'dead-letter'] as const;
 
-const DEAD_LETTER_TARGET = struct<DeadLetterTarget>({ topic: TOPIC_NAME, restartTtl: BOOLEAN });
-
-const TAGS = where(
-  listOf(u32Within(1, TAGS_MAX), struct<Tag>({ name: textWithin(1), value: TEXT })),
-  (tags) =>
-    tags.every(({ name }, i) => name > (tags[i - 1]?.name ?? '')) &&
-    tags.reduce((sum, { name, value }) => sum + Buffer.byteLength(name + value), 0) <=
-      TAGS_BYTES_MAX,
-);
-
 export const SETTINGS: Layout<TopicSettings> = { write: writeSettings, read: readSettings };
 
 /**
- * Encodes topic settings. A field in brackets is present only if its bit in `OPTIONAL_SETTINGS` is set. The other
- * optional settings consist of their bit alone. With `retriesForever`, the field for `maxFailures` holds 0.
+ * Encodes topic settings. The flags have the bits of the optional settings that follow. With
+ * `retriesForever`, the field for `maxFailures` holds 0.
  *
  *     | u32 flags | u32 lease ms | u32 max failures | u64 initial backoff ms | u64 max backoff ms |
  *     | u8 on expiry: 0 dead-letter, 1 discard | u64 dedup ms | u32 max in flight |
- *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter |
- *     | [u64 ttl ms] | [u64 max messages] | [u64 max bytes] | [u64 max message bytes] |
- *     | [u32 concurrency] | [`RATE`] | [`KEY_SETTINGS`] | [`RETENTION`] | [`JITTER`] |
- *     | [`DEAD_LETTER_TARGET`] | [u64 delay ms] | [`TAGS`] | [u32 max crashes] | [`DEAD_RETENTION`] |
- *     | [field topic for copies of dead letters] | [`ALERTS`] | [`ALERT_DURATION` max unattended] |
+ *     | u8 overflow: 0 reject, 1 drop-oldest, 2 dead-letter | `OPTIONAL_SETTINGS` |
  */
 function writeSettings(to: ByteSink, settings: TopicSettings): void {
-  const { leaseMs, maxFailures, backoff, ttlMs, onExpiry, dedupMs, limits } = settings;
-  const { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow } = limits;
-  const flags = flagsOf(settings);
-  to.u32(flags)
-    .u32(leaseMs)
-    .u32(maxFailures === Infinity ? 0 : maxFailures);
+  const { leaseMs, maxFailures, backoff, onExpiry, dedupMs, limits } = settings;
+  to.u32(flagsOf(settings)).u32(leaseMs);
+  to.u32(maxFailures === Infinity ? 0 : maxFailures);
   to.u64(backoff.initialMs).u64(backoff.maxMs);
-  to.u8(EXPIRIES.indexOf(onExpiry)).u64(dedupMs).u32(maxInFlight);
-  to.u8(OVERFLOWS.indexOf(overflow));
-  for (const value of [ttlMs, maxMessages, maxBytes, maxMessageBytes]) {
-    if (value !== undefined) to.u64(value);
-  }
-  const { concurrency, rate, keys } = settings;
-  if (concurrency !== undefined) to.u32(concurrency);
-  if (rate !== undefined) RATE.write(to, rate);
-  if (keys !== undefined) KEY_SETTINGS.write(to, keys);
-  if (settings.retention !== undefined) RETENTION.write(to, settings.retention);
-  if (hasFlag(flags, 'jitter')) JITTER.write(to, backoff.jitter ?? 0);
-  const { deadLetterTo, delayMs, tags = [] } = settings;
-  if (deadLetterTo !== undefined) DEAD_LETTER_TARGET.write(to, deadLetterTo);
-  if (delayMs) to.u64(delayMs);
-  if (tags.length > 0) TAGS.write(to, tags);
-  if (settings.maxCrashes !== undefined) to.u32(settings.maxCrashes);
-  if (settings.deadRetention !== undefined) DEAD_RETENTION.write(to, settings.deadRetention);
-  if (settings.copyDeadTo !== undefined) TOPIC_NAME.write(to, settings.copyDeadTo.topic);
-  if (settings.alerts !== undefined) ALERTS.write(to, settings.alerts);
-  const maxUnattendedMs = settings.alerts?.maxUnattendedMs;
-  if (maxUnattendedMs !== undefined) ALERT_DURATION.write(to, maxUnattendedMs);
+  to.u8(EXPIRIES.indexOf(onExpiry)).u64(dedupMs).u32(limits.maxInFlight);
+  to.u8(OVERFLOWS.indexOf(limits.overflow));
+  for (const { layout } of listStored(settings)) layout.write(to, settings);
 }
 
 /** Decodes topic settings. Marks the reader as failed if a value is out of range. */
 function readSettings(reader: ByteReader): TopicSettings {
   const flags = reader.u32();
   const leaseMs = reader.u32Within(LEASE_MS_MIN, LEASE_MS_MAX);
-  const isSet = (name: OptionalName) => hasFlag(flags, name);
-  const maxFailures = isSet('retriesForever')
-    ? reader.u32Within(0, 0) + Infinity
+  const maxFailures = hasBit(flags, OPTIONAL_SETTINGS.retriesForever)
+    ? reader.u32Within(0, 0)
     : reader.u32Within(1, FAILURES_MAX);
   const initialMs = reader.u64Within(0, DELAY_MS_MAX);
-  const maxMs = reader.u64Within(initialMs, DELAY_MS_MAX);
+  const backoff = { initialMs, maxMs: reader.u64Within(initialMs, DELAY_MS_MAX) };
   const onExpiry = reader.oneOf(EXPIRIES);
   const dedupMs = reader.u64Within(0, DEDUP_MS_MAX);
   const maxInFlight = reader.u32Within(1, IN_FLIGHT_MAX);
   const overflow = reader.oneOf(OVERFLOWS);
-  const ttlMs = isSet('ttlMs') ? reader.u64Within(1, TTL_MS_MAX) : undefined;
-  const bound = (name: OptionalName) => (isSet(name) ? reader.u64From(1) : undefined);
-  const maxMessages = bound('maxMessages');
-  const maxBytes = bound('maxBytes');
-  const maxMessageBytes = bound('maxMessageBytes');
-  const limits = { maxMessages, maxBytes, maxMessageBytes, maxInFlight, overflow };
-  const backoff = { initialMs, maxMs };
-  const settings: TopicSettings = {
+  const unlimited = { maxMessages: undefined, maxBytes: undefined, maxMessageBytes: undefined };
+  const limits = { ...unlimited, maxInFlight, overflow };
+  let settings: TopicSettings = {
     leaseMs,
     maxFailures,
     backoff,
-    ttlMs,
+    ttlMs: undefined,
     onExpiry,
     dedupMs,
     limits,
-    ...(isSet('concurrency') && { concurrency: reader.u32Within(1, IN_FLIGHT_MAX) }),
-    ...(isSet('rate') && { rate: RATE.read(reader) }),
-    ...(isSet('keys') && {
-      keys: {
-        ...KEY_SETTINGS.read(reader),
-        ...(isSet('holdsKeys') && { holdWhileWaiting: true }),
-        ...(isSet('keysByPriority') && { byPriority: true }),
-      },
-    }),
-    ...(isSet('holdsKeysDuringCalls') && { holdsKeysDuringCalls: true }),
-    ...(isSet('onCopied') && { onCopied: 'remove' }),
-    ...(isSet('retention') && { retention: RETENTION.read(reader) }),
-    ...(isSet('jitter') && { backoff: { ...backoff, jitter: JITTER.read(reader) } }),
-    ...(isSet('deadLetterTo') && { deadLetterTo: DEAD_LETTER_TARGET.read(reader) }),
-    ...(isSet('lateAcks') && { lateAcks: true }),
-    ...(isSet('dedupStrict') && { dedupStrict: true }),
-    ...(isSet('delayMs') && { delayMs: reader.u64Within(1, DELAY_MS_MAX) }),
-    ...(isSet('tags') && { tags: TAGS.read(reader) }),
-    ...(isSet('removesAll') && { onCopied: 'remove-all' }),
-    ...(isSet('maxCrashes') && { maxCrashes: reader.u32Within(1, FAILURES_MAX) }),
-    ...(isSet('deadRetention') && { deadRetention: DEAD_RETENTION.read(reader) }),
-    ...(isSet('copyDeadTo') && { copyDeadTo: { topic: TOPIC_NAME.read(reader) } }),
-    ...(isSet('alerts') && {
-      alerts: {
-        ...ALERTS.read(reader),
-        ...(isSet('maxUnattendedMs') && { maxUnattendedMs: ALERT_DURATION.read(reader) }),
-      },
-    }),
   };
+  for (const optional of ALL_OPTIONAL)
+    if (hasBit(flags, optional)) settings = optional.layout.read(reader, settings);
   if (flagsOf(settings) !== flags || findPriorityConflict(settings) !== undefined) reader.fail();
   return settings;
 }
