@@ -17,7 +17,7 @@ exitOnError(async () => {
   console.log(`Following the quick start in ${cwd}. The folder is kept if a step fails.`);
   run('npm', ['init', '-y'], { cwd });
   run('npm', ['install', '--no-audit', '--no-fund', ...tarballs], { cwd });
-  // After the first release, the page installs the packages from the registry.
+  // After the first publication, the page installs the packages from the registry.
   const page = readQuickStart(root).replaceAll(/^npm .*\n/gm, '');
   await followPage(page, { cwd, env: process.env });
   // Windows keeps the files of a process locked for a moment after it ends.

@@ -16,7 +16,7 @@ const isEnabled =
     .status === 0;
 
 const GUIDE = read('docs/guides/python.md').replaceAll(/^<!--[^]*?-->$/gm, '');
-/** After the first release, the guide lacks this line, and its other command alone would install the published wheels. */
+/** After the first publication, the guide lacks this line, and its other command alone would install the published wheels. */
 const LOCAL_INSTALL = 'pip install --no-index --no-deps --find-links out rrmq rrmq-server';
 /** A last resort for a hung command. An installation downloads Node.js. */
 const COMMAND_MS_MAX = 300_000;

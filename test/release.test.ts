@@ -142,7 +142,7 @@ describe('a release', () => {
   it('is committed and tagged once, and its tag is packed again to the same bytes', () => {
     expect(release('90.0.0')).toMatchObject({
       status: 0,
-      stdout: expect.stringContaining('The first release'),
+      stdout: expect.stringContaining('The first publication'),
     });
     for (const file of MANIFESTS)
       expect(JSON.parse(read(file))).toHaveProperty('version', '90.0.0');
@@ -173,10 +173,26 @@ describe('a release', () => {
     git('commit', '--quiet', '--all', '--message', 'Add a feature');
     expect(release('90.1.0')).toMatchObject({
       status: 0,
-      stdout: expect.not.stringContaining('The first release'),
+      stdout: expect.not.stringContaining('The first publication'),
     });
     expect(read('start.md')).toBe('Pull `ghcr.io/ada/rrmq:90.1.0`.\n');
   });
+
+  it.each(['', '-rc.1'])(
+    'of the version that the manifests and the changelog already name dates its section: "%s"',
+    (suffix) => {
+      const { version } = JSON.parse(read('package.json')) as { version: string };
+      const planned = version.replace(/-.*/, '');
+      writeFileSync(join(copy, 'package.json'), read('package.json').replace(version, planned));
+      const changelog = CHANGELOG.replace('## Unreleased', `## ${planned} - Unreleased`);
+      writeFileSync(join(copy, 'CHANGELOG.md'), changelog);
+      git('commit', '--quiet', '--all', '--message', 'Name the next release');
+      expect(release('0.0.1').stderr).toContain('is older than the current version');
+      expect(release(planned + suffix).status).toBe(0);
+      expect(read('CHANGELOG.md').replace(planned + suffix, '90.0.0')).toMatch(RELEASED);
+      expect(git('describe')).toBe(`v${planned}${suffix}`);
+    },
+  );
 
   it('is refused while the newest cluster version has no recording, except in a dry run', () => {
     git('rm', '--quiet', RECORDING);

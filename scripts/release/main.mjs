@@ -21,6 +21,14 @@ const VERSION = /^(?:(?:0|[1-9]\d*)\.){2}(?:0|[1-9]\d*)(?:-[a-z]+\.(?:0|[1-9]\d*
 const readChangelog = () => readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
 
 /**
+ * Returns whether the changelog has a section for a version, with the date of its release.
+ * @param {string} version
+ * @returns {boolean}
+ */
+const isReleased = (version) =>
+  new RegExp(`^## ${version.replaceAll('.', '\\.')} - \\d`, 'm').test(readChangelog());
+
+/**
  * Orders versions as SemVer does: a prerelease comes before its release.
  * @param {string} version
  * @param {string} other
@@ -54,18 +62,19 @@ function ensureClusterVersionFrozen() {
 function planRelease(release) {
   const { version } = release;
   const current = readPackage('.').manifest.version;
-  if (isBefore(version, current)) {
+  // The manifests may already have the number of the release that is being built.
+  const isCandidate = version.startsWith(`${current}-`) && !isReleased(current);
+  if (isBefore(version, current) && !isCandidate) {
     throw new Error(`${version} is older than the current version ${current}.`);
   }
   const tag = `v${version}`;
-  const isInChangelog = readChangelog().includes(`\n## ${version} `);
   if (git('tag', '--list', tag, '--points-at', 'HEAD') !== '') {
-    if (version === current && isInChangelog) return new Map();
+    if (version === current && isReleased(version)) return new Map();
     throw new Error(
       `The tag ${tag} is not on a release commit. Delete the tag, and run "pnpm release ${version}".`,
     );
   }
-  if (git('tag', '--list', tag) !== '' || isInChangelog) {
+  if (git('tag', '--list', tag) !== '' || isReleased(version)) {
     throw new Error(`${version} is already released. To pack it again, check out ${tag}.`);
   }
   return planChanges(current, release);
@@ -117,7 +126,9 @@ exitOnError(() => {
   git('tag', '--annotate', `v${version}`, '--message', `Release ${version}`);
   console.log('Committed and tagged.');
   if (isFirst) {
-    console.log('Before you push, complete "The first release" in docs/internals/releasing.md.');
+    console.log(
+      'Before you push, complete "The first publication" in docs/internals/releasing.md.',
+    );
   }
   console.log(`To start the release workflow, run: git push origin HEAD v${version}`);
 });

@@ -115,7 +115,7 @@ function advise(name, error) {
     return `npm needs a new one-time password. Use a terminal or pass --otp, and ${AGAIN}`;
   }
   if (/ENEEDAUTH|E40[134]/.test(error)) {
-    return `Check that "npm login" has succeeded for an account that may publish ${name}. The release workflow can publish only a package that exists and has it as a trusted publisher, and a new trusted publisher expires unless it is used within 48 hours. See "The first release" in docs/internals/releasing.md. Then ${AGAIN}`;
+    return `Check that "npm login" has succeeded for an account that may publish ${name}. The release workflow can publish only a package that exists and has it as a trusted publisher, and a new trusted publisher expires unless it is used within 48 hours. See "The first publication" in docs/internals/releasing.md. Then ${AGAIN}`;
   }
   return `Fix the error above, and ${AGAIN}`;
 }

@@ -7,7 +7,7 @@ import { git, toImageName } from './repository.mjs';
 /** @import { Release } from '../packing/tarballs.mjs' */
 
 /**
- * Until the first release, the manual must not tell readers to install our names from a registry, where anyone could
+ * Until the first publication, the manual must not tell readers to install our names from a registry, where anyone could
  * claim them. Those pages show other instructions, and keep the final ones in a comment.
  */
 const FIRST_RELEASE_TEXT = /^<!-- before-release -->\n[^]*?^<!-- after-release\n([^]*?)^-->\n/gm;
@@ -19,13 +19,14 @@ const FIRST_RELEASE_TEXT = /^<!-- before-release -->\n[^]*?^<!-- after-release\n
 const read = (file) => readFileSync(join(root, file), 'utf8');
 
 /**
- * Returns the changelog with its unreleased entries moved under the given version.
+ * Returns the changelog with its unreleased entries moved under the given version. Their heading may
+ * already name a version, as in `## 1.1.0 - Unreleased`.
  * @param {string} changelog
  * @param {string} version
  * @returns {string}
  */
 function releaseChangelog(changelog, version) {
-  const heading = /^## Unreleased\n(?=\s*(?!## )\S)/m;
+  const heading = /^## (?:\S+ - )?Unreleased\n(?=\s*(?!## )\S)/m;
   if (!heading.test(changelog)) throw new Error('CHANGELOG.md has nothing under "## Unreleased".');
   const today = new Date().toISOString().slice(0, 10);
   return changelog.replace(heading, `## Unreleased\n\n## ${version} - ${today}\n`);
