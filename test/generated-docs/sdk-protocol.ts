@@ -33,7 +33,12 @@ const SELECTIONS: Readonly<Record<string, Selection>> = {
     pointer: 'The SDKs also use [held requests, compact responses and a binary encoding].',
   },
   recordSteps: {
-    paragraphs: ['With `Prefer: steps=strict`', 'A retrying `run` whose name starts with'],
+    paragraphs: [
+      'With `Prefer: steps=strict`',
+      'A retrying `run` whose name starts with',
+      'The `error.data.difference` of',
+      'The bulk action `accept`',
+    ],
     fields: [
       'steps[].after',
       'steps[].within',

@@ -150,6 +150,7 @@ describe('a destructive call', () => {
   const SELECTING = {
     redriveJobs: (client, options) => client.jobs.redrive(options),
     runJobsNow: (client, options) => client.jobs.runNow(options),
+    acceptJobs: (client, options) => client.jobs.accept(options),
     rejectJobs: (client, options) => client.jobs.reject({ state: 'ready', ...options }),
     deleteJobs: (client, options) => client.jobs.delete({ state: 'ready', ...options }),
     purge: (client, options) => client.topics.purge('t', options),
@@ -299,6 +300,7 @@ interface OptionTypes {
   searchJobs: sdk.SearchOptions;
   countJobs: sdk.CountOptions;
   runJobsNow: sdk.RunNowOptions;
+  acceptJobs: sdk.AcceptJobsOptions;
   rejectJobs: sdk.RejectJobsOptions;
   causes: sdk.CausesOptions;
   redriveJobs: sdk.RedriveJobsOptions;

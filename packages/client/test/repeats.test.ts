@@ -97,6 +97,7 @@ const KEYED: Write[] = [
   ['jobs.delete', 'changeMessages', ({ jobs }) => jobs.delete({ topic: 't', state: 'ready' })],
   ['jobs.reject', 'changeMessages', ({ jobs }) => jobs.reject({ topic: 't', state: 'ready' })],
   ['jobs.redrive', 'changeAllTopics', ({ jobs }) => jobs.redrive()],
+  ['jobs.accept', 'changeAllTopics', ({ jobs }) => jobs.accept()],
   ['jobs.runNow', 'changeAllTopics', ({ jobs }) => jobs.runNow()],
   ['flows.publish', 'publishFlow', ({ flows }) => flows.publish(STEPS)],
   [

@@ -6,6 +6,7 @@ import { CONVERSATION_LIMITS } from './support/conversation-limits.ts';
 import { type Step, newMemory, runStep } from './support/history.ts';
 import { brokenPromises } from './support/job-rules.ts';
 import { Life, type LifeEvent } from './support/life.ts';
+import { someAcceptedChanges } from './support/some-accepted-changes.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someLongHistories } from './support/some-completions.ts';
 import { someConditionalSteps } from './support/some-conditions.ts';
@@ -190,6 +191,13 @@ describe('the machine', () => {
       ),
     ],
     ['any history with paged dedup IDs', someSteps.map((steps) => [RAISE, ...steps])],
+    [
+      'any history with accepted changes',
+      fc.oneof(
+        someAcceptedChanges.map((steps) => [RAISE, ...steps]),
+        withSmallBudget(someAcceptedChanges),
+      ),
+    ],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

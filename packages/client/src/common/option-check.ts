@@ -184,6 +184,7 @@ const FILTER_NAMES = [
   'key',
   'attribute',
   'waitsFor',
+  'differences',
   'max',
   'cursor',
 ] as const;

@@ -11,8 +11,9 @@ import {
   strictObject,
   wholeNumber,
 } from '../schemas/fields.ts';
-import { MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../schemas/limits.ts';
+import { CONFLICT_GROUPS_MAX, MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../schemas/limits.ts';
 import { cascadeFields } from './cascades.ts';
+import { conflictsField } from './conflicts.ts';
 import { messageIdsSchema } from './messages.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
@@ -31,8 +32,8 @@ const filterSchema = partialObject({
 
 const bulkFields = {
   action: [
-    oneOf(['delete', 'reject', 'redrive', 'replay', 'run-now']),
-    '`delete` discards messages, `reject` moves them to the dead-letter queue, `redrive` republishes dead letters, `replay` publishes copies of completed messages, and `run-now` ends the delay of delayed messages or the backoff of retrying steps.',
+    oneOf(['delete', 'reject', 'redrive', 'replay', 'run-now', 'accept']),
+    '`delete` discards messages, `reject` moves them to the dead-letter queue, `redrive` republishes dead letters, `replay` publishes copies of completed messages, `run-now` ends the delay of delayed messages or the backoff of retrying steps, and `accept` lets jobs continue although their handler no longer makes some recorded calls.',
   ],
   state: [
     state.schema,
@@ -60,6 +61,14 @@ const bulkFields = {
     'Target topic for `redrive` and `replay`. Default: the same topic. A client token also needs the `receive` scope on this topic and the `publish` scope on the target.',
   ],
   fromStep: fromStepField,
+  differences: [
+    z
+      .array(shortText(64), 'must be an array')
+      .min(1, 'must not be empty')
+      .max(CONFLICT_GROUPS_MAX, `must have at most ${CONFLICT_GROUPS_MAX} items`)
+      .exactOptional(),
+    'For the `accept` action, select only jobs whose difference has one of these IDs. A dry run returns them in `conflicts`.',
+  ],
   reason: [
     shortText(REASON_BYTES_MAX).exactOptional(),
     'For the `reject` action, the reason to record in the history of each message.',
@@ -96,6 +105,10 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
       'state',
       'must be retrying, step-retrying, scheduled or delayed when the action is run-now',
     );
+  if (action === 'accept' && body.state !== 'all' && body.state !== 'dead')
+    addIssue('state', 'must be all or dead when the action is accept');
+  if (action !== 'accept' && body.differences !== undefined)
+    addIssue('differences', 'can only be used with the accept action');
   if (action === 'reject' && (body.state === 'dead' || body.state === 'completed'))
     addIssue('state', `cannot be ${body.state} when the action is reject`);
   if (action !== 'redrive' && action !== 'replay' && body.to !== undefined)
@@ -153,6 +166,11 @@ const countFields = {
 const stepFields = {
   ...countFields,
   ...cascadeFields,
+  conflicts: conflictsField,
+  wouldRedrive: [
+    integer.exactOptional(),
+    'Returned with `conflicts`. Number of the jobs in `wouldChange` that are dead, and would be redriven.',
+  ],
   progress: [z.number(), 'Estimated fraction scanned so far, from 0 to 1.'],
   nextCursor: [
     anyString.nullable(),
@@ -206,9 +224,9 @@ export const bulkEndpoints = {
     path: '/v1/topics/:topic/bulk',
     title: 'Delete, reject or redrive messages in bulk',
     summary:
-      'Deletes, rejects, redrives, replays or runs all matching messages in steps. Each request runs one step.',
+      'Deletes, rejects, redrives, replays, runs or accepts all matching messages in steps. Each request runs one step.',
     notes:
-      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a `replay` step that is repeated without an `Idempotency-Key` publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\n`run-now` makes messages ready and keeps their failure counts. Pauses, limits and key order still apply. It leaves out the messages that have failed since the first step, so that no job is run twice. A durable job that sleeps or waits for the retry of a step is `waiting`, and is not selected.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `read` scope.',
+      'A step scans the topic for at most half a second and changes up to 1,000 messages. Repeat the request with `cursor` set to the `nextCursor` from the previous response, until `nextCursor` is `null`. To end the operation early, stop sending requests. Messages published after the first step are not affected. A step is safe to retry, except that a `replay` step that is repeated without an `Idempotency-Key` publishes its copies again.\n\nA redrive also selects the jobs that `deadLetterTo` has moved out of the topic, if they are ready in the dead-letter topic and your token can manage that topic. A delete selects those jobs only if it has the state `dead` and `filter.cause`.\n\n`run-now` makes messages ready and keeps their failure counts. Pauses, limits and key order still apply. It leaves out the messages that have failed since the first step, so that no job is run twice. A durable job that sleeps or waits for the retry of a step is `waiting`, and is not selected.\n\n`accept` selects the jobs that have a [conflict](../semantics/durable-steps.md#changed-steps) or have died of one, and changes up to 100 of them in a step. Each job skips the recorded calls that its worker has reported as missing, unless the handler still makes them. A renamed step therefore runs again, and the winner of a native race can change. A dead job is also redriven, even out of a dead-letter topic, and stays unchanged if its topic refuses it. Jobs with another kind of conflict count only as `matched`. To accept only what a dry run has shown, pass its `firstCursor` and the IDs of its `conflicts`. The action needs cluster version 28, and a client token also needs the `read` scope.\n\nIf an affected message is leased, the consumer gets the code `cancelled` when trying to settle the message. Deleted messages are counted as `purged` in the topic statistics. To select by anything other than ID, key, state or time, a client token also needs the `read` scope.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

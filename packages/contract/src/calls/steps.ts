@@ -25,6 +25,7 @@ import {
   SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
 } from '../schemas/limits.ts';
+import { REPORT_NOTES } from './conflicts.ts';
 import { stepName } from './flows.ts';
 import { singleToken } from './settling.ts';
 import {
@@ -163,7 +164,7 @@ export const stepEndpoints = {
     path: '/v1/topics/:topic/steps',
     title: 'Record steps',
     summary: 'Atomically records durable steps of a leased job, and can suspend the job.',
-    notes: `Steps are matched by name. A \`run\`, \`call\`, \`calls\` or \`sleep\` follows the job when an operator redrives or moves it, but the handler of a dead-letter topic has its own names. A signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals. A \`calls\` step counts as one step, however many children it has.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nWith \`Prefer: steps=strict\`, the steps that get their \`after\` or \`guarded\` from this request are marked \`strict\`. The mark tells later workers to refuse calls that differ from the recorded steps.\n\nA retrying \`run\` whose name starts with \`${CONFLICT_STEP_PREFIX}\` says that the job waits for a worker whose handler matches its steps. The cluster lists that as a problem.\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
+    notes: `Steps are matched by name. A \`run\`, \`call\`, \`calls\` or \`sleep\` follows the job when an operator redrives or moves it, but the handler of a dead-letter topic has its own names. A signal belongs to the job in every topic. A completed step is left unchanged, and you can safely repeat the request. A job can have up to ${JOB_STEPS_MAX} steps, including its signals. A \`calls\` step counts as one step, however many children it has.\n\nA suspended job is delivered again when one of its steps finishes. The worker then [lists the steps](#list-the-steps-of-a-job) and runs the handler from the beginning with the recorded results.\n\nWith \`Prefer: steps=strict\`, the steps that get their \`after\` or \`guarded\` from this request are marked \`strict\`. The mark tells later workers to refuse calls that differ from the recorded steps.\n\nA retrying \`run\` whose name starts with \`${CONFLICT_STEP_PREFIX}\` says that the job waits for a worker whose handler matches its steps. The cluster lists that as a problem.\n\n${REPORT_NOTES}\n\nEach step is in one of these phases. Steps that are \`pending\`, \`running\` or \`retrying\` have no \`order\`.\n\n${PHASES}`,
     access: 'receive',
     answeredBy: 'leader',
     safeToRepeat: true,

@@ -20,6 +20,12 @@ export {
 } from '../http/bytes-coding.ts';
 export type { BulkBody, BulkStep } from '../calls/bulk.ts';
 export {
+  type ConflictGroup,
+  type StepDifferenceReport,
+  differenceReportSchema,
+} from '../calls/conflicts.ts';
+export { type ConflictPreview, sumConflicts } from '../responses/conflict-groups.ts';
+export {
   type ConfigurationBody,
   MEMBER_IDS_MAX,
   type MemberAdded,
@@ -168,6 +174,7 @@ export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages
 export {
   BATCH_WAIT_MS_MAX,
   CONFLICT_STEP_PREFIX,
+  CONFLICT_WAIT_HOURS,
   RANKS_PER_ORDER,
   reducedBatchSize,
 } from '../schemas/limits.ts';

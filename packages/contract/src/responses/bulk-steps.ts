@@ -2,6 +2,7 @@
 import type { BulkStep } from '../calls/bulk.ts';
 import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { type Cascading, sumCascades } from './cascades.ts';
+import { type ConflictPreview, sumConflicts } from './conflict-groups.ts';
 
 interface BulkCounts {
   readonly matched: number;
@@ -15,7 +16,7 @@ interface BulkCounts {
   readonly refusal?: NonNullable<BulkStep['refusal']>;
 }
 
-export interface BulkTotals extends BulkCounts, Cascading {
+export interface BulkTotals extends BulkCounts, Cascading, ConflictPreview {
   /** The counts of each topic that has matches. */
   readonly topics: readonly (BulkCounts & { readonly topic: string })[];
 }
@@ -89,7 +90,12 @@ function addStep(before: BulkTotals, step: Step, run: BulkRun): BulkTotals {
     sum = addCounts(sum, counts);
     topics.set(topic, { topic, ...addCounts(topics.get(topic) ?? NOTHING, counts) });
   }
-  return { ...sum, topics: [...topics.values()], ...sumCascades([before, step]) };
+  return {
+    ...sum,
+    topics: [...topics.values()],
+    ...sumCascades([before, step]),
+    ...sumConflicts([before, step]),
+  };
 }
 
 const addCounts = (a: BulkCounts, b: BulkCounts): BulkCounts => ({

@@ -217,6 +217,12 @@ export const RANKS_PER_ORDER = 10_000;
 /** Starts the names of the steps in which a worker records that its handler does not match the job's other steps. */
 export const CONFLICT_STEP_PREFIX = 'rrmq:conflict:';
 
+/** How long a job waits for a worker whose handler matches its steps before it becomes a dead letter. */
+export const CONFLICT_WAIT_HOURS = 24;
+
+/** Maximum number of acceptable differences that a preview lists. Each has up to 8 KiB. */
+export const CONFLICT_GROUPS_MAX = 100;
+
 /** Maximum number of durable steps that one request can record. A step that publishes a child takes about 50 µs. */
 export const RECORDED_STEPS_MAX = 250;
 

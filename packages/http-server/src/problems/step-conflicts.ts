@@ -7,7 +7,7 @@ import { BRIEF_MS, type Examined, type Finding } from './finding.ts';
 import { shellWord } from './wording.ts';
 
 const ADVICE =
-  'Roll back the deploy that has changed the steps, or guard the change with job.guard(). The jobs then continue by themselves. After 24 hours, they become dead letters that a redrive continues.';
+  'Roll back the deploy that has changed the steps, or guard the change with job.guard(). The jobs then continue by themselves. If the change is deliberate, preview and accept it with `rrmq jobs accept`. After 24 hours, the jobs become dead letters, which that command or a redrive continues.';
 
 /** Lists even a single job, because no retry helps it and it would otherwise die unnoticed. */
 export function findConflicts(

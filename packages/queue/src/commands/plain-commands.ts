@@ -1,3 +1,4 @@
+import { ACCEPT_CHANGES } from './accept-changes.ts';
 import { ADD_CHILDREN } from './add-children.ts';
 import { ADVANCE } from './advance.ts';
 import { APPEND_OUTPUT } from './append-output.ts';
@@ -61,6 +62,7 @@ export const PLAIN_DEFINITIONS = [
   ADD_CHILDREN,
   RESUME_JOB,
   SIGNAL,
+  ACCEPT_CHANGES,
   APPEND_OUTPUT,
   START_MOVE,
   CANCEL_MOVE,

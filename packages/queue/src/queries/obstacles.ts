@@ -4,8 +4,9 @@ import { needsWorker } from '../observations/attempt-outcomes.ts';
 import { readable } from '../observations/write-only.ts';
 import { limitsOfKey } from '../settings/limit-settings.ts';
 import { hasBegun } from '../state/jobs/begun-jobs.ts';
+import { findOpenConflict } from '../state/jobs/conflict-steps.ts';
 import { awaitsDependency, findBlockedTopics, isConsequence } from '../state/jobs/consequences.ts';
-import type { Read } from '../state/jobs/flows-view.ts';
+import { type Read, stepOf } from '../state/jobs/flows-view.ts';
 import { findRetryingStep, listOpenSteps, waitsFor } from '../state/jobs/open-steps.ts';
 import { findRunNowSignals } from '../state/jobs/run-now-signals.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
@@ -41,6 +42,11 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
     blockedBy: (letter, seen) => read(() => findBlockedTopics(state, letter, seen)),
     openSteps: (peeked) => read(() => listOpenSteps(state, peeked)),
     retryingStep: (peeked) => read(() => findRetryingStep(state, peeked)),
+    conflictStep: ({ ownFlow }, topic) =>
+      read(() => {
+        const open = findOpenConflict(state.flows, ownFlow, topic);
+        return open && stepOf(state, open.id);
+      }),
     waitsFor: (peeked, name) => read(() => waitsFor(state, peeked, name)),
     runNowSignal: (flow) => read(() => findRunNowSignals(state.flows, flow).next),
     isRateLimited(name, now) {

@@ -241,7 +241,10 @@ export interface Delivery {
 }
 
 interface Redriven extends DoneInTopic<'redriven'> {
-  /** Number of dead letters that this command republished. For `cancel-redrive`, the total that the redrive had moved. */
+  /**
+   * Number of dead letters that this command republished. For `cancel-redrive`, the total that the redrive had moved.
+   * For `accept-changes`, the number of jobs that it changed.
+   */
   readonly moved: number;
   /** Number of dead letters that the redrive will move in the background. For `cancel-redrive`, the number left unmoved. */
   readonly remaining: number;

@@ -76,6 +76,7 @@ export function redrive(
   state: ReferenceState,
   topic: ReferenceTopic,
   command: Redrive,
+  prepare?: Move['prepare'],
 ): QueueResult {
   const target = state.topics.find(({ name }) => name === (command.to ?? topic.name));
   if (target === undefined) return refused('unknown-target');
@@ -84,7 +85,7 @@ export function redrive(
   const dead = topic.dead();
   if (command.sequences !== undefined) {
     const chosen = dead.filter(({ message }) => command.sequences?.includes(message.sequence));
-    const route = { from: topic, to: target, fromStep: command.fromStep };
+    const route = { from: topic, to: target, fromStep: command.fromStep, prepare };
     return (
       checkFromStep(state, chosen, command) ?? {
         ...redriven,
@@ -179,6 +180,8 @@ interface Move {
   readonly from: ReferenceTopic;
   readonly to: ReferenceTopic;
   readonly fromStep?: string | undefined;
+  /** Called right before a job moves. */
+  readonly prepare?: ((held: ModelMessage) => void) | undefined;
 }
 
 /**
@@ -210,6 +213,7 @@ function move(state: ReferenceState, held: ModelMessage, route: Move): Admission
   if ((stepOf(state, held)?.awaited.size ?? 0) > 0) return 'never';
   const admission = admissionOf(route.to, held.message.body.length);
   if (admission !== 'now') return admission;
+  route.prepare?.(held);
   planForgetting(state, held, route.to, route.fromStep);
   rerun(state, held, { ...route, job: held.message.job });
   return admission;

@@ -177,6 +177,7 @@ export function finishFlowTasks(state: ReferenceState, command: PlainCommand): b
   const selects =
     command.kind === 'redrive' ||
     command.kind === 'resume-job' ||
+    command.kind === 'accept-changes' ||
     (command.kind === 'signal' && isForgetting(state, command)) ||
     (command.kind === 'purge' && command.state !== 'completed') ||
     (command.kind === 'remove' && command.state !== 'completed' && command.state !== 'all');

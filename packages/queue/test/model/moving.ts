@@ -78,6 +78,7 @@ export function redriveParked(
   state: ReferenceState,
   from: ReferenceTopic,
   command: Redrive,
+  prepare?: (held: ModelMessage) => void,
 ): QueueResult {
   const to = otherTopic(state, from, command.to);
   if (to === undefined) return refused('unknown-target');
@@ -93,6 +94,7 @@ export function redriveParked(
     const admission = held.status.state === 'ready' && admissionOf(to, held.message.body.length);
     if (admission === 'later') break;
     if (admission !== 'now') continue;
+    prepare?.(held);
     planForgetting(state, held, to, command.fromStep);
     move(state, held, { from, to });
   }

@@ -31,6 +31,7 @@ import type {
   TopicView,
 } from '../../src/views/queue-view.ts';
 import type { Schedule } from '../../src/views/schedule-view.ts';
+import { acceptChanges } from './accepting.ts';
 import { advance, dueTimes, nextDue, wallMs } from './advance.ts';
 import { cancelRedrive, describeTasks, purge, redrive } from './background-tasks.ts';
 import { changeLeased, changeMessage } from './changing.ts';
@@ -322,6 +323,8 @@ export class ReferenceModel {
         return resumeJob(state, topic, command);
       case 'signal':
         return signal(state, topic, command);
+      case 'accept-changes':
+        return acceptChanges(state, topic, command);
       case 'append-output':
         return appendOutput(state, topic, command);
       case 'replay':

@@ -671,7 +671,29 @@ const version27: Row[] = [
 ];
 
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
-const version28: Row[] = [];
+const version28: Row[] = [
+  [
+    'accept-changes',
+    '01 34 0000 01000000 74 0200000000000000 01000000 00 0300000000000000 01000000 61 02000000 7b7d',
+    {
+      kind: 'accept-changes',
+      topic: 't',
+      topicNumber: 2,
+      jobs: [{ sequence: 3, step: 'a', result: Buffer.from('{}') }],
+    },
+  ],
+  [
+    'accept-changes in a dead-letter topic',
+    '01 34 0100 01000000 74 0200000000000000 01000000 01 0300000000000000 01000000 61 02000000 7b7d 00 01000000 75',
+    {
+      kind: 'accept-changes',
+      topic: 't',
+      topicNumber: 2,
+      jobs: [{ sequence: 3, step: 'a', result: Buffer.from('{}'), isDead: true }],
+      parkedFrom: 'u',
+    },
+  ],
+];
 
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {

@@ -1,5 +1,11 @@
 // The commands that count or change all jobs that match a filter.
-import type { BulkResult, RejectJobsOptions, RunNowOptions, StateFilter } from '@rrmq/client';
+import type {
+  AcceptJobsOptions,
+  BulkResult,
+  RejectJobsOptions,
+  RunNowOptions,
+  StateFilter,
+} from '@rrmq/client';
 import { describeRejectionLoss } from '@rrmq/contract/internal';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
@@ -9,6 +15,7 @@ import type { Session } from '../../session.ts';
 import { field } from '../../terminal/drawing.ts';
 import { warn } from '../../terminal/text.ts';
 import { formatQuantity, parseInteger } from '../../units.ts';
+import { checkAccepted, listPreviewed, showConflicts } from '../bulk/accept.ts';
 import { runBulkCommand } from '../bulk/bulk.ts';
 import { type DestroyOptions, confirm } from '../bulk/purge.ts';
 import { RATE_OPTION, confirmOnTerminal } from '../bulk/redrive.ts';
@@ -25,10 +32,11 @@ import {
 export function addJobsCommands(program: RrmqCommand): void {
   const jobs = program
     .command('jobs')
-    .description('Count matching jobs, run them now or reject them');
+    .description('Count matching jobs, run them now, reject them or accept their changed steps');
   addCount(jobs);
   addRunNow(jobs);
   addReject(jobs);
+  addAccept(jobs);
 }
 
 function addCount(jobs: RrmqCommand): void {
@@ -207,6 +215,88 @@ async function warnOfLosses({ io, client, call }: Session, preview: BulkResult):
     const loss = describeRejectionLoss(await client.topics.get(topic, call), changed);
     if (loss !== undefined) warn(io, loss);
   }
+}
+
+interface AcceptOptions extends ChangeOptions {
+  readonly state?: AcceptJobsOptions['state'];
+  readonly difference?: string;
+  readonly max?: number;
+  readonly rate?: number;
+}
+
+function addAccept(jobs: RrmqCommand): void {
+  const command = jobs
+    .command('accept [topic] [id...]')
+    .description('Let jobs with a step conflict continue with the deployed code')
+    .choice(
+      '--state <state>',
+      'Jobs to accept; "dead" selects only those that have died of their conflict (default: all)',
+      ['all', 'dead'],
+    )
+    .option(
+      '--difference <id>',
+      'Only accept this difference, whose ID the preview shows (default: all)',
+      parseText,
+    );
+  addFilters(addAllTopics(command))
+    .option('--max <n>', 'Maximum number of jobs (default: all)', parseInteger(1, 1e12))
+    .option(...RATE_OPTION)
+    .option('--yes', 'Skip the confirmation prompt')
+    .option('--dry-run', 'Show the calls that would be skipped, without changing any job')
+    .details(`
+Run this after a deploy that has deliberately removed, renamed or reordered the
+steps of a durable handler. The command lists the recorded calls that the
+handler has not repeated, and asks for confirmation. Each job then skips those
+calls unless the handler still makes them. A finished step never runs again
+under its own name, but a renamed step does, and the winner of a native race can
+change. Jobs that have died of their conflict are also redriven.
+
+Other conflicts, such as another kind of step under a recorded name, cannot be
+accepted. The command explains them, accepts the other jobs, and exits with code
+1. If an ID matches no job with a conflict, it exits with code 3.
+
+${ID_HELP}
+
+Examples:
+  $ rrmq jobs accept orders --dry-run
+  $ rrmq jobs accept orders 7-1041
+  $ rrmq jobs accept --all-topics --rate 100 --yes`)
+    .runConnected(accept);
+}
+
+async function accept(
+  session: Session,
+  topic: string | undefined,
+  ids: string[],
+  options: AcceptOptions,
+): Promise<void> {
+  const { io, client } = session;
+  const { state, difference, max, rate, yes } = options;
+  const isDryRun = options.dryRun === true;
+  const pace = { max, ratePerSecond: rate && Math.floor(rate) };
+  const selection = defined({ ...select(session, topic, ids, options), ...pace, state });
+  const chosen = difference === undefined ? undefined : [difference];
+  let shown: BulkResult | undefined;
+  const result = await runBulkCommand(session, {
+    verb: 'accept',
+    max,
+    isDryRun,
+    fields: { topic },
+    run(step, preview) {
+      // Another deploy can change the difference of a job while the command waits for an answer.
+      const differences = chosen ?? (preview && listPreviewed(preview));
+      return client.jobs.accept({ ...step, ...selection, ...defined({ differences }) });
+    },
+    describe: (found) =>
+      `the changed steps of ${formatQuantity(found, 'job')} in ${describeScope(topic)}`,
+    onPreview(preview) {
+      shown = preview;
+      showConflicts(session, preview);
+    },
+    confirm: yes ? undefined : (question) => confirm(io, question),
+  });
+  if (!isDryRun) checkAccepted(shown ?? result, result);
+  if (max === undefined) checkIds(topic, ids, shown ?? result, 'conflicting');
 }
 
 function select({ io }: Session, topic: string | undefined, ids: string[], options: FilterOptions) {

@@ -1,6 +1,7 @@
 // Renders stored messages with their results, progress and failure reasons.
 import type { StateFilter, StoredMessage } from '@rrmq/client';
 import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import { CONFLICT_STEP_PREFIX } from '@rrmq/contract/internal';
 import { valueCell } from '../../job-values.ts';
 import { cellOf, recordOf, textOf, withExactValues } from '../../message-content.ts';
 import type { Facts, Output } from '../../output.ts';
@@ -170,7 +171,11 @@ export async function showMessage(session: Session, topic: string, id: string): 
   // The cluster keeps output in the job's own flow, which does not make the job durable.
   const hasOnlyOutput = message.output !== undefined && listed?.length === 0;
   const steps = hasOnlyOutput ? undefined : listed;
-  const hasStarted = message.state === 'leased' || message.state === 'completed';
+  // A job with a conflict is leased for most of its wait.
+  const hasConflict = steps?.some(
+    ({ name, phase }) => name.startsWith(CONFLICT_STEP_PREFIX) && phase !== 'completed',
+  );
+  const hasStarted = (message.state === 'leased' && !hasConflict) || message.state === 'completed';
   const diagnosis = hasStarted ? undefined : await tryDiagnosis(handle.diagnose(id, call));
   const { ownFlow: _ownFlow, ...withoutFlow } = message;
   const facts = factsOf(hasOnlyOutput ? withoutFlow : message, output);

@@ -1,5 +1,6 @@
 // Previews, runs and reports a change to all jobs that match a filter.
 import type { BulkOptions, BulkResult } from '@rrmq/client';
+import { sumConflicts } from '@rrmq/contract/internal';
 import { defined } from '../../command.ts';
 import { Failure, exitCodes, toFailure } from '../../failure.ts';
 import { topicArgument } from '../../hints.ts';
@@ -12,17 +13,18 @@ import { formatQuantity } from '../../units.ts';
 import { reportChange, withCascade } from './cascades.ts';
 
 interface BulkCommand {
-  readonly verb: 'move' | 'purge' | 'queue' | 'reject';
+  readonly verb: 'accept' | 'move' | 'purge' | 'queue' | 'reject';
   /** The value of `--max`, if it was given. */
   readonly max?: number | undefined;
   readonly isDryRun: boolean;
   /** The fields that JSON output has in addition to the counts. */
   readonly fields: object;
-  readonly run: (options: BulkOptions) => Promise<BulkResult>;
+  /** Runs the dry run, or else the change that `preview` has shown. */
+  readonly run: (options: BulkOptions, preview?: BulkResult) => Promise<BulkResult>;
   /** Describes a number of the selected messages. */
   readonly describe: (count: number) => string;
   /** Prints any warnings about the preview, before the question. */
-  readonly onPreview?: (preview: BulkResult) => Promise<void>;
+  readonly onPreview?: (preview: BulkResult) => Promise<void> | void;
   readonly confirm: ((question: string) => Promise<void>) | undefined;
 }
 
@@ -53,7 +55,15 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
   await reportChange(session, result, {
     isDryRun,
     text: `${isDryRun ? `Would ${verb}` : capitalize(done)} ${describe(changed)}.`,
-    record: { ...command.fields, [done]: changed, matched, blocked, stranded, topics },
+    record: {
+      ...command.fields,
+      [done]: changed,
+      matched,
+      blocked,
+      stranded,
+      topics,
+      ...sumConflicts([preview]),
+    },
     columns: [done],
   });
   return result;
@@ -62,15 +72,19 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
 async function execute(
   { io, call }: Session,
   { verb, max, run, describe }: BulkCommand,
-  { cursor, changed: total }: BulkResult,
+  preview: BulkResult,
 ): Promise<BulkResult> {
+  const { cursor, changed: total } = preview;
   using progress = new Progress(io, countingTo(pastOf(verb), total));
   try {
-    return await run({
-      ...call,
-      ...defined({ cursor }),
-      onProgress: ({ changed }) => progress.reach(changed),
-    });
+    return await run(
+      {
+        ...call,
+        ...defined({ cursor }),
+        onProgress: ({ changed }) => progress.reach(changed),
+      },
+      preview,
+    );
   } catch (error) {
     if (progress.count === 0 && !io.stop.aborted) throw error;
     const { message, exitCode } = toFailure(error);

@@ -1,6 +1,11 @@
 // Selects the messages for one command of a bulk operation, and predicts what the command does to them.
 import type { QueueView, TopicView } from '@rrmq/queue';
-import { MESSAGES_PER_COMMAND_MAX, type Remove, chargeMaxOf } from '@rrmq/queue/internal';
+import {
+  ACCEPTED_JOBS_MAX,
+  MESSAGES_PER_COMMAND_MAX,
+  type Remove,
+  chargeMaxOf,
+} from '@rrmq/queue/internal';
 import type { Call } from '../../request/call.ts';
 import { narrow } from '../../selecting/filters.ts';
 import { parkedFilter } from '../../selecting/parked-jobs.ts';
@@ -83,6 +88,8 @@ const PACED_STEP_MAX = 100;
 /** Returns the maximum number of messages in a step. */
 function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest): number {
   const { action, filter, limit = MESSAGES_PER_COMMAND_MAX } = body;
+  // The pages decide whether a parent takes its child along, so a dry run has the same ones.
+  if (action === 'accept') return Math.min(limit, ACCEPTED_JOBS_MAX);
   const isPaced =
     action === 'run-now' || (action === 'redrive' && (coversAllTopics || filter !== undefined));
   return isPaced && !isDryRun ? Math.min(limit, PACED_STEP_MAX) : limit;
@@ -118,6 +125,10 @@ function* select(
   // A cursor in a topic that is no longer a dead-letter topic of this one selects nothing.
   if (cursor.holder !== 0) range.only = holder === undefined ? [] : yield* resolve(holder);
   let { filter } = scope;
+  if (body.action === 'accept') {
+    if (!queue.relations.hasSteps((holder ?? topic).name)) range.only = [];
+    filter = narrow(filter, (peeked) => scope.findConflict(peeked, topic, holder) !== undefined);
+  }
   if (holder !== undefined) filter = parkedFilter(filter, (name) => name === topic.name);
   if (hasWoken) filter = narrow(filter, (peeked, number) => scope.hasState(peeked, number, state));
   const selection = new Selection(call.node, holder ?? topic, range, filter);

@@ -1,4 +1,4 @@
-import { type Place, placesOf } from '@rrmq/contract/internal';
+import { CONFLICT_STEP_PREFIX, type Place, placesOf } from '@rrmq/contract/internal';
 import { openApiDocument } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 import { Swarm } from './swarm.ts';
@@ -158,17 +158,31 @@ function phasesOf(swarm: Swarm, topics: readonly string[]): fc.Arbitrary<Step[]>
   const setUp = topics.map((topic) =>
     settings.map((body) => [putTopic(topic, {}), putTopic(topic, body, { 'If-Match': '*' })]),
   );
-  const step = fc.oneof<fc.WeightedArbitrary<Step>[]>(...requests, ...eventsOf(swarm), {
-    weight: swarm.pick('set-budget', [0, 20, 40]),
-    arbitrary: budgetsOf(swarm),
-  });
+  const conflicts = conflictsOf(swarm, topics);
+  const step = fc.oneof<fc.WeightedArbitrary<Step>[]>(
+    ...requests,
+    ...conflicts,
+    ...eventsOf(swarm),
+    {
+      weight: swarm.pick('set-budget', [0, 20, 40]),
+      arbitrary: budgetsOf(swarm),
+    },
+  );
   const steps = fc.array(step, { minLength: STEPS_PER_PHASE, maxLength: STEPS_PER_PHASE });
   return fc.tuple(budgetsOf(swarm), fc.tuple(...setUp), steps).map((all) => all.flat(2));
 }
 
-const putTopic = (topic: string, body: unknown, headers = {}): RequestStep => ({
+const putTopic = (topic: string, body: unknown, headers = {}): RequestStep =>
+  toRequest('putTopic', topic, body, headers);
+
+const toRequest = (
+  operationId: string,
+  topic: string,
+  body: unknown,
+  headers = {},
+): RequestStep => ({
   kind: 'request',
-  place: PLACES.find(({ operation }) => operation.operationId === 'putTopic') as Place,
+  place: PLACES.find(({ operation }) => operation.operationId === operationId) as Place,
   params: { topic },
   query: {},
   headers,
@@ -178,6 +192,35 @@ const putTopic = (topic: string, body: unknown, headers = {}): RequestStep => ({
   leasesMin: 0,
   overlapsNext: false,
 });
+
+/** Generates reports of a step conflict and their acceptance, which random fields never form. */
+function conflictsOf(swarm: Swarm, topics: readonly string[]): fc.WeightedArbitrary<Step>[] {
+  const calls = [{ name: 'a', kind: 'run' }];
+  const difference = { kind: 'missing-calls', position: 0, total: 1, calls };
+  // The wait began long ago, so a job that dies counts as having died of its conflict.
+  const error = { message: 'a', data: { difference, since: new Date(0).toISOString() } };
+  const conflict = fc.record({
+    name: fc.constantFrom(1, 1, 2).map((number) => `${CONFLICT_STEP_PREFIX}${number}`),
+    kind: fc.constant('run'),
+    error: fc.constant(error),
+    retryInMs: fc.constantFrom(0, 60_000),
+  });
+  const bodies = {
+    recordSteps: fc.record({
+      token: placeholders('lease'),
+      steps: fc.tuple(conflict),
+      suspend: fc.boolean(),
+    }),
+    changeMessages: fc.constant({ action: 'accept', state: 'all' }),
+  };
+  const weight = swarm.pick('conflicts', [0, 0, 40]);
+  return Object.entries(bodies).map(([operationId, body]) => ({
+    weight,
+    arbitrary: fc
+      .tuple(fc.constantFrom(...topics), body as fc.Arbitrary<unknown>)
+      .map(([topic, each]) => ({ ...toRequest(operationId, topic, each), isForced: false })),
+  }));
+}
 
 /** A small budget makes a few small messages enough to defer work to a later log entry. */
 const budgetsOf = (swarm: Swarm): fc.Arbitrary<Step> =>

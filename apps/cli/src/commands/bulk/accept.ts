@@ -1,0 +1,90 @@
+// Explains what `rrmq jobs accept` does with each kind of step conflict.
+import type { BulkResult } from '@rrmq/client';
+import type { ConflictGroup } from '@rrmq/contract/internal';
+import { Failure } from '../../failure.ts';
+import { topicArgument } from '../../hints.ts';
+import type { Session } from '../../session.ts';
+import { onOneLine, warn, wrap } from '../../terminal/text.ts';
+import { formatQuantity } from '../../units.ts';
+
+const RESTORE = 'Deploy code that makes the recorded calls again, and redrive the dead jobs.';
+
+const OBSTACLES: Readonly<Record<Exclude<ConflictGroup['kind'], 'missing-calls'>, string>> = {
+  'step-kind': `the handler uses a recorded name for another kind of step. Roll back that change, or give the new step another name and accept that. Redrive the dead jobs after the deploy.`,
+  'race-winner': `the handler lacks the recorded winner of a race. ${RESTORE}`,
+  children: `the handler passes another number of bodies or another topic to callMany. ${RESTORE}`,
+  unreported:
+    'the worker has not reported which calls differ. Upgrade the workers, redrive the dead jobs, and run this command again once the jobs have reported their conflict.',
+  unknown: `the cluster does not know the reported difference. If the workers are newer than the cluster, upgrade it. ${RESTORE.replace('Deploy', 'Otherwise, deploy')}`,
+  'other-failure':
+    'the conflict is not the cause of death. If the job should still run, redrive it, and run this command again once it has reported its conflict.',
+};
+
+const CONSEQUENCES =
+  'Each of these calls is skipped unless the handler still makes it, in which case it gets its recorded result. A renamed step will run again under its new name, and the winner of a native race, such as Promise.race, can change.';
+
+const countJobs = (groups: readonly ConflictGroup[]): number =>
+  groups.reduce((sum, { jobs }) => sum + jobs, 0);
+
+const listAcceptable = ({ conflicts = [] }: BulkResult): ConflictGroup[] =>
+  conflicts.filter(({ kind }) => kind === 'missing-calls');
+
+/** Returns the differences that a preview has shown, unless it had too many to list them all. */
+export function listPreviewed(preview: BulkResult): string[] | undefined {
+  const groups = listAcceptable(preview);
+  return countJobs(groups) < preview.changed ? undefined : groups.map(({ id }) => id);
+}
+
+const describeExample = ({ topic, messageId }: ConflictGroup): string =>
+  `such as ${messageId} in "${topic}"`;
+
+function describeCalls(group: ConflictGroup): string[] {
+  const { id, jobs, calls = [], total = 0 } = group;
+  const unlisted = total - calls.length;
+  return [
+    `Difference ${id}: the handler has not repeated these recorded calls of ${formatQuantity(jobs, 'job')}, ${describeExample(group)}:`,
+    ...calls.map(
+      ({ name, kind }, at) =>
+        `  ${kind} ${JSON.stringify(name)} (${at === 0 ? 'left out' : 'not reached'})`,
+    ),
+    ...(unlisted > 0 ? [`  and ${formatQuantity(unlisted, 'later call')}`] : []),
+  ].map((line) => onOneLine(line));
+}
+
+/** Prints the calls that will be skipped, on standard error so that every output format has them. */
+export function showConflicts({ io }: Session, preview: BulkResult): void {
+  const { changed, wouldRedrive = 0, conflicts = [] } = preview;
+  const groups = listAcceptable(preview);
+  const unlisted = changed - countJobs(groups);
+  const notes = [
+    unlisted > 0 &&
+      `The differences of ${formatQuantity(unlisted, 'more job')} are not listed, but will be accepted too. To accept only listed ones, pass --difference.`,
+    changed > 0 && CONSEQUENCES,
+    wouldRedrive > 0 &&
+      `${formatQuantity(wouldRedrive, 'job')} died of the conflict, and will be redriven.`,
+  ];
+  const paragraphs = notes.flatMap((note) => (note === false ? [] : wrap(io, note)));
+  for (const line of [...groups.flatMap(describeCalls), ...paragraphs])
+    io.stderr.write(`${line}\n`);
+  for (const group of conflicts) {
+    if (group.kind === 'missing-calls') continue;
+    const jobs = `${formatQuantity(group.jobs, 'job')}, ${describeExample(group)},`;
+    warn(io, `${jobs} cannot be accepted, because ${OBSTACLES[group.kind]}`);
+  }
+  for (const { topic, refusal } of preview.topics.filter((row) => row.refusal !== undefined))
+    warn(
+      io,
+      `Topic "${topic}" refuses to take back some dead jobs, so they stay unchanged. Run \`rrmq topic show ${topicArgument(topic)}\` to check whether it is paused, is full or has a job size limit. [${refusal}]`,
+    );
+}
+
+/** Fails if a selected job still has its conflict, or has stayed dead. */
+export function checkAccepted(preview: BulkResult, result: BulkResult): void {
+  // The real run may not have selected the jobs that its preview had ruled out.
+  const left = Math.max(preview.matched - preview.changed, result.matched - result.changed);
+  if (left === 0) return;
+  throw new Failure(
+    `${formatQuantity(left, 'job')} could not be accepted.`,
+    'Follow the advice in the warnings, or pass --dry-run to see which jobs still have a conflict.',
+  );
+}
