@@ -7,17 +7,17 @@ import type { Session } from '../../session.ts';
 import { onOneLine, warn, wrap } from '../../terminal/text.ts';
 import { formatQuantity } from '../../units.ts';
 
-const RESTORE = 'Deploy code that makes the recorded calls again, and redrive the dead jobs.';
+const REDRIVE = 'If a job has died of this conflict, redrive it afterward.';
+const RESTORE = `deploy code that makes the recorded calls again. ${REDRIVE}`;
 
 const OBSTACLES: Readonly<Record<Exclude<ConflictGroup['kind'], 'missing-calls'>, string>> = {
-  'step-kind': `the handler uses a recorded name for another kind of step. Roll back that change, or give the new step another name and accept that. Redrive the dead jobs after the deploy.`,
-  'race-winner': `the handler lacks the recorded winner of a race. ${RESTORE}`,
-  children: `the handler passes another number of bodies or another topic to callMany. ${RESTORE}`,
-  unreported:
-    'the worker has not reported which calls differ. Upgrade the workers, redrive the dead jobs, and run this command again once the jobs have reported their conflict.',
-  unknown: `the cluster does not know the reported difference. If the workers are newer than the cluster, upgrade it. ${RESTORE.replace('Deploy', 'Otherwise, deploy')}`,
+  'step-kind': `the handler uses a recorded name for another kind of step. Roll back that change, or give the new step another name, which you can then accept. ${REDRIVE}`,
+  'race-winner': `the handler lacks the recorded winner of a race. To continue, ${RESTORE}`,
+  children: `the handler passes another number of bodies or another topic to callMany. To continue, ${RESTORE}`,
+  unreported: `the worker has not reported which calls differ. Upgrade the workers. ${REDRIVE} Run this command again after the jobs have reported their conflict.`,
+  unknown: `the cluster does not know the reported difference. If the workers are newer than the cluster, upgrade the cluster. Otherwise, ${RESTORE}`,
   'other-failure':
-    'the conflict is not the cause of death. If the job should still run, redrive it, and run this command again once it has reported its conflict.',
+    'another failure has ended the wait. If the job should still run, redrive it, and run this command again after the job has reported its conflict.',
 };
 
 const CONSEQUENCES =
@@ -74,7 +74,7 @@ export function showConflicts({ io }: Session, preview: BulkResult): void {
   for (const { topic, refusal } of preview.topics.filter((row) => row.refusal !== undefined))
     warn(
       io,
-      `Topic "${topic}" refuses to take back some dead jobs, so they stay unchanged. Run \`rrmq topic show ${topicArgument(topic)}\` to check whether it is paused, is full or has a job size limit. [${refusal}]`,
+      `Topic "${topic}" does not accept some of the dead jobs, so they stay unchanged. Run \`rrmq topic show ${topicArgument(topic)}\` to check whether it is paused, is full or has a job size limit. [${refusal}]`,
     );
 }
 
