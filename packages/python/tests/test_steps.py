@@ -214,21 +214,19 @@ def test_a_stopping_worker_hands_the_job_over_between_steps(topic: rrmq.Topic) -
     assert topic.wait_for(id, timeout=TIMEOUT) == [None, "new", 1]
 
 
-def test_a_worker_warns_once_of_each_changed_step_of_the_jobs_that_are_not_strict(
+def test_a_worker_without_strict_steps_warns_once_of_a_missing_step(
     cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("rrmq._steps.order.PATIENCE_SECONDS", 0.05)
-    with topic.start(
-        lambda job: [job.step("old", int), job.wait_for_signal("go")], idle=0, strict_steps=False
-    ):
+    with topic.start(lambda job: [job.step("old", int), job.wait_for_signal("go")], idle=0):
         ids = [each.id for each in topic.publish_many([1, 2])]
         for id in ids:
             cluster.wait_for_state(topic.name, id, "waiting")
-    topic.start(lambda job: [job.step("new", int), job.wait_for_signal("go")])
+    topic.start(lambda job: [job.step("new", int), job.wait_for_signal("go")], strict_steps=False)
     for id in ids:
         topic.signal(id, "go", 1)
         assert topic.wait_for(id, timeout=TIMEOUT) == [0, 1]
-    assert [caplog.text.count(text) for text in ('"new" is new', '"old" is recorded')] == [1, 1]
+    assert caplog.text.count('"old" is recorded') == 1
 
 
 def test_the_handler_of_a_dead_letter_topic_has_its_own_key_and_is_warned(

@@ -22,7 +22,7 @@ export class FailedRaces {
   readonly #recorder: StepRecorder;
   readonly #losers: RaceLosers;
   readonly #races = new Map<RaceFailure, FailedRace>();
-  /** The failures that a strict run has thrown while it could not record their races yet. */
+  /** The failures that a run has thrown while it could not record their races yet. */
   readonly #thrown = new Set<RaceFailure>();
 
   constructor(recorder: StepRecorder, losers: RaceLosers) {

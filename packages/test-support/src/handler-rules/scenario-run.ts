@@ -33,6 +33,9 @@ const mapKeys = (object: object, read: (key: string) => unknown): Record<string,
 const countHoursUntil = (time = ''): number =>
   Math.round((Date.parse(time) - Date.now()) / HOUR_MS);
 
+const isConflictStep = ({ name }: { readonly name: string }): boolean =>
+  name.startsWith('rrmq:conflict:');
+
 /** The parts of a job's status that `project` does not merely copy. */
 export interface Observed {
   readonly topic: string;
@@ -41,7 +44,7 @@ export interface Observed {
   readonly steps: readonly {
     readonly name: string;
     readonly phase?: string | undefined;
-    readonly difference?: string | undefined;
+    readonly optional?: true | undefined;
     readonly attempts?: readonly unknown[] | undefined;
   }[];
 }
@@ -58,9 +61,10 @@ export function project(status: Observed, wanted: Status): Record<string, unknow
     dropped: status.droppedResult && (status.droppedResult.incidental ? 'incidental' : 'data'),
     steps: mapKeys(wanted.steps ?? {}, (name) => find(name)?.phase ?? 'absent'),
     attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),
-    differences: Object.fromEntries(
-      status.steps.flatMap(({ name, difference }) => (difference ? [[name, difference]] : [])),
-    ),
+    skipped: status.steps
+      .filter(({ name, optional }) => optional && !isConflictStep({ name }))
+      .map(({ name }) => name)
+      .toSorted(),
     stepCount: status.steps.length,
   };
   return mapKeys(wanted, (key) => all[key]);
@@ -229,6 +233,11 @@ export class ScenarioRun {
       );
       return compare('response', await response, action.response);
     }
+    if ('accept' in action) {
+      const { topic, id } = this.#job(action.accept);
+      const { changed } = await this.#client.jobs.accept({ topic, ids: [id] });
+      return compare('accepted jobs', changed, action.changed ?? 1);
+    }
     if ('cancel' in action)
       return this.#job(action.cancel).topic.cancel(this.#job(action.cancel).id);
     if ('cancelKey' in action) return this.#topic('main').cancelKey(action.cancelKey);
@@ -356,7 +365,7 @@ export class ScenarioRun {
 
   async #countConflicts(): Promise<number> {
     const { topic, id } = this.#job();
-    const steps = (await topic.steps(id)).filter(({ name }) => name.startsWith('rrmq:conflict:'));
+    const steps = (await topic.steps(id)).filter(isConflictStep);
     return steps.reduce((sum, { failures = 0 }) => sum + failures, 0);
   }
 

@@ -45,7 +45,6 @@ export interface Disturbance {
 interface Surroundings {
   readonly disturbances: readonly Disturbance[];
   readonly drainMs: number;
-  readonly isStrict: boolean;
   /** Returns whether a run may see results in another order, as long as it does not act on them. */
   mayGiveUp(): boolean;
   /** Returns whether a changed branch is within the documented limits of native races, and counts it if so. */
@@ -309,14 +308,6 @@ export class Oracle {
     return run;
   }
 
-  /** Returns whether any run has reacted to a call's result while another call was still pending. */
-  hasWonRace(name: string): boolean {
-    const [winner, all] = [this.#find(name), [...this.activities.values()]];
-    return this.runs.some((run) =>
-      all.some((loser) => listReactions(run, [winner, loser], all).length > 0),
-    );
-  }
-
   #find(name: string): Activity {
     const activity = this.activities.get(name);
     if (activity === undefined) throw new Error(`No run has called ${name}.`);
@@ -367,11 +358,9 @@ export class Oracle {
     const faults = this.#world.disturbances.filter(
       (each) => each.untilMs >= startedMs && (each.worker ?? run.worker) === run.worker,
     );
-    const { isStrict } = this.#world;
-    if ((run.wasRefused && !isStrict) || faults.some(({ isFatal }) => isFatal)) return true;
-    // A conflict among nested calls, or a run that has given up on a recorded result, cuts off the enclosing function.
-    const isCutOff = isStrict ? run.wasRefused : outcome === undefined && this.#world.mayGiveUp();
-    if (isOuterStep(name) && isCutOff) return true;
+    if (faults.some(({ isFatal }) => isFatal)) return true;
+    // A conflict among nested calls cuts off the enclosing function.
+    if (isOuterStep(name) && run.wasRefused) return true;
     // A run that is ending waits for a function, unless the function itself has to wait or the cluster is unavailable.
     const hasThrown = isFailure(run.outcome);
     const isEnding = hasThrown || faults.some((each) => each.kind === 'stop');

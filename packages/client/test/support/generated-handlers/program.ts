@@ -106,9 +106,6 @@ export type Statement =
 export const isConcurrent = (block: Block): boolean =>
   /"kind":"(?:parallel|timeout|helper)"/.test(JSON.stringify(block));
 
-export const hasRace = (block: Block): boolean =>
-  /"combinator":"(?:race|any)"|"kind":"timeout"/.test(JSON.stringify(block));
-
 export const hasNativeRace = (block: Block): boolean =>
   /"combinator":"(?:race|any)"(?!,"records":"always")|"kind":"timeout"/.test(JSON.stringify(block));
 

@@ -22,7 +22,6 @@ import {
   type Arrival,
   type Program,
   hasNativeRace,
-  hasRace,
   hasRecordedRace,
   isConcurrent,
   isOuterStep,
@@ -48,13 +47,13 @@ export type Tally =
   | 'have a conflict without changed steps'
   | 'have more than three conflicts without changed steps'
   | 'wait for other code after a deploy'
+  | 'are accepted by an operator'
+  | 'are accepted more than once'
   | 'have a native race'
   | 'have a native race, and meet a deploy or slow work without strict steps'
   | 'use job.race'
   | 'take another branch of a native race'
-  | 'take another branch without a native race'
-  | 'die of changed steps or slow work, with a race and without strict steps'
-  | 'die of changed steps or slow work, without a race or strict steps';
+  | 'take another branch without a native race';
 
 export interface ChildBody {
   readonly trial: number;
@@ -152,8 +151,9 @@ export class Trial {
   #workingUntilMs = 0;
   #throws = 0;
   #conflicts = 0;
-  /** The message with which the engine has last refused a run. */
-  #refusal = '';
+  /** How often an operator has accepted the job's conflict, and its number of conflicts at the last time. */
+  #acceptances = 0;
+  #acceptedConflicts = 0;
   /** The winner that each `job.race` has returned. */
   readonly #winners = new Map<string, number>();
 
@@ -162,7 +162,6 @@ export class Trial {
     this.oracle = new Oracle({
       disturbances: host.disturbances,
       drainMs: host.scenario.options.drainMs,
-      isStrict: host.scenario.strictSteps,
       mayGiveUp: () => this.#mayGiveUp,
       excusesBranch: () => this.#excuseBranch(),
       durationOf: (name) => this.#durationOf(name),
@@ -260,7 +259,17 @@ export class Trial {
 
   /** Whether the job keeps waiting for the code from before a deploy, as it should. */
   get needsOtherCode(): boolean {
-    return this.#hasChangedSteps && this.#conflicts >= 2;
+    return this.#hasChangedSteps && this.#conflicts >= this.#acceptedConflicts + 2;
+  }
+
+  /** Notes that an operator is about to accept the job's conflict. */
+  accept(): void {
+    this.#log('is accepted');
+    this.tallies.add(
+      this.#acceptances++ === 0 ? 'are accepted by an operator' : 'are accepted more than once',
+    );
+    this.#acceptedConflicts = this.#conflicts;
+    if (this.#acceptances > CONFLICTS_MAX) this.report('stalls', 'No acceptance finishes it.');
   }
 
   abandon(): void {
@@ -286,10 +295,9 @@ export class Trial {
       void this.#sender.send('stop', 0);
   }
 
-  /** Checks a dead letter. Its handler must have thrown, unless the engine has refused the changes of a deploy. */
+  /** Checks a dead letter. Its handler must have thrown. */
   checkDead(death: string, history: readonly { readonly kind: string }[]): void {
-    const { scenario, situations } = this.#host;
-    const isChanged = scenario.change === 'renames' || scenario.change === 'reorders';
+    const { scenario } = this.#host;
     this.oracle.confirmErrors();
     // `checkHistory` decides whether the lease was allowed to expire.
     if (scenario.hasOneAttempt && history.at(-1)?.kind === 'lease-expired') return;
@@ -297,32 +305,10 @@ export class Trial {
     const lastStartMs = this.oracle.runs.at(-2)?.replacedMs ?? 0;
     const ended = this.oracle.runs.filter(({ endedMs }) => endedMs >= lastStartMs);
     if (ended.some(({ outcome }) => outcome?.startsWith('threw'))) return;
-    const { body } = this.program;
-    // A run that has given up on a competing step may start no step while a later removed step is missing too. It may end,
-    // unless the removed step looks like the winner of a race.
-    const removed = [...this.oracle.activities.keys()].filter((name) => name.startsWith('changed'));
-    const isDoubtful =
-      scenario.change === 'removes' &&
-      removed.length > 1 &&
-      (this.#refusal.includes('It then called') ||
-        removed.some((name) => this.oracle.hasWonRace(name)));
-    const hasChanged = situations.has('a deploy') && scenario.change !== 'records';
-    const hasNoCure = scenario.hasOneAttempt || scenario.staysSlow;
-    const isExplained =
-      // With fewer permits than the earlier run had, a run cannot make its calls in the same order.
-      scenario.sharedLimiter === 'around' ||
-      (this.#wasSlow && hasNoCure) ||
-      (hasChanged && (isChanged || isDoubtful || scenario.hasOneAttempt));
-    const mayBeRefused = !scenario.strictSteps && isConcurrent(body);
-    if (!isExplained || !mayBeRefused || !this.oracle.runs.some(({ wasRefused }) => wasRefused))
-      this.report(
-        'ends wrongly',
-        `The job is a dead letter, but its last run did not throw. ${death} ${this.#refusal}`,
-      );
-    else
-      this.tallies.add(
-        `die of changed steps or slow work, ${hasRace(body) ? 'with a race and without' : 'without a race or'} strict steps`,
-      );
+    this.report(
+      'ends wrongly',
+      `The job is a dead letter, but its last run did not throw. ${death}`,
+    );
   }
 
   /** Notes that the engine has ended a run because its calls did not match the recorded ones. */
@@ -330,8 +316,9 @@ export class Trial {
     const run = this.oracle.runs.find((each) => each.signal === signal);
     if (run === undefined || !(error instanceof RrmqError) || error.code !== 'step-conflict')
       return;
-    [run.wasRefused, this.#refusal] = [true, error.message];
-    if (!this.#host.scenario.strictSteps) return;
+    run.wasRefused = true;
+    if (!this.#host.scenario.strictSteps)
+      this.report('stalls', `It has a conflict without strict steps. ${error.message}`);
     this.#conflicts++;
     this.activeUntilMs = Math.max(this.activeUntilMs, performance.now());
     this.#log(`has conflict ${this.#conflicts}. ${error.message.split('. ', 1).join('')}`);
@@ -394,7 +381,7 @@ export class Trial {
     return this.situations.has('slow ordinary work') || this.#host.situations.has('an outage');
   }
 
-  /** Whether a resumed run may give up waiting for a call of an earlier run, and fail its attempt for that reason. */
+  /** Whether a resumed run may give up waiting for a call of an earlier run. */
   get #mayGiveUp(): boolean {
     return this.#host.situations.has('a deploy') || this.#wasSlow;
   }
@@ -403,7 +390,7 @@ export class Trial {
   get #mayGuess(): boolean {
     const { scenario, situations } = this.#host;
     const hasChanged = situations.has('a deploy') && scenario.change !== 'records';
-    return !scenario.strictSteps && (this.#wasSlow || hasChanged);
+    return (!scenario.strictSteps || this.#acceptances > 0) && (this.#wasSlow || hasChanged);
   }
 
   /** Counts a changed branch that is a documented limit. The first error of `Promise.all` also depends on the order. */
@@ -417,10 +404,10 @@ export class Trial {
 
   /** Checks that only an error, or a fault that can end a lease, has counted as a failure. */
   #checkFailures({ failures }: Delivery<number>): void {
-    const { disturbances, scenario } = this.#host;
+    const { disturbances } = this.#host;
     const excused =
       this.#throws + disturbances.filter(({ kind }) => !KEEPS_LEASES.has(kind)).length;
-    if (failures > excused && (scenario.strictSteps || !this.#mayGiveUp))
+    if (failures > excused)
       this.report('counts a failure', `It has ${failures} failures after ${this.#throws} errors.`);
   }
 
@@ -481,9 +468,7 @@ export class Trial {
   #io(run: Run, worker: TrialWorker, name: string, mayBeSlow: boolean): Promise<void> {
     const random = new Random('io', this.program.seed, name, run.number);
     const { scenario } = this.#host;
-    const hasRecovered = run.failures > 0 && !scenario.strictSteps && !scenario.staysSlow;
-    const isSlow =
-      mayBeSlow && !hasRecovered && scenario.isSlow && random.chance(run.number > 1 ? 0.4 : 0.1);
+    const isSlow = mayBeSlow && scenario.isSlow && random.chance(run.number > 1 ? 0.4 : 0.1);
     if (isSlow && scenario.strictSteps) this.tallies.add('have the default settings and slow work');
     if (isSlow) this.situations.add('slow ordinary work');
     else if (random.chance(0.25)) return Promise.resolve();

@@ -16,7 +16,7 @@ class FailedRaces:
         self._outbox = outbox
         self._losers = losers
         self._races: dict[RaceFailure, Call] = {}
-        # The failures that a strict run has raised while it could not record their races yet.
+        # The failures that a run has raised while it could not record their races yet.
         self._raised: set[RaceFailure] = set()
 
     def add(self, call: Call, failure: RaceFailure) -> None:

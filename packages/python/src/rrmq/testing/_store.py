@@ -70,7 +70,7 @@ class StepStore:
                 self._change(step, rank=update["rank"])
                 if "after" not in update:
                     continue
-            for name in update.keys() & {"after", "within", "queue", "strict", "guarded"}:
+            for name in update.keys() & {"after", "within", "queue", "guarded"}:
                 step.setdefault(name, update[name])
             if "children" in update:
                 step.setdefault("children", {**update["children"], "published": 0})
