@@ -7,7 +7,7 @@ import ssl
 from typing import Any
 
 import rrmq
-from rrmq._consuming.leases import Leases
+from rrmq._consuming.lease_extender import LeaseExtender
 from rrmq._consuming.settler import Settler
 
 
@@ -29,13 +29,13 @@ def withhold_outcomes() -> None:
 
 
 def note_reports() -> None:
-    announce = Leases.announce
+    announce = LeaseExtender.announce
 
-    async def announce_and_note(self: Leases, deliveries: Any, *, has_waited: bool) -> None:
+    async def announce_and_note(self: LeaseExtender, deliveries: Any, *, has_waited: bool) -> None:
         note("reports", deliveries[0].id)
         await announce(self, deliveries, has_waited=has_waited)
 
-    patched: Any = Leases
+    patched: Any = LeaseExtender
     patched.announce = announce_and_note
 
 

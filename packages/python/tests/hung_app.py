@@ -116,7 +116,7 @@ def start_unanswered(urls: str, topic: str) -> rrmq.Worker:
 
         note("native")
         call_native()
-        leases: Any = copy(job._consumer._leases)
+        leases: Any = copy(job._consumer.leases.extender)
         leases._transport = SimpleNamespace(request=refuse, worker_header={})
         asyncio.run(leases.extend([job._delivery], 1))
         if not job.cancelled:

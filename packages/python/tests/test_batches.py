@@ -16,7 +16,7 @@ from cluster import ROOT, TIMEOUT, Cluster, until
 from pydantic import BaseModel, PositiveInt
 
 import rrmq
-from rrmq._messages.delivery import current_delivery
+from rrmq._messages.delivery import current_call
 from rrmq._transport.transport import Transport
 from rrmq.testing import capture, eager
 
@@ -142,7 +142,7 @@ def test_a_failed_job_is_not_acked_after_an_outage(
     def handle(jobs: list[rrmq.BatchJob[int]]) -> None:
         is_down.set()
         jobs[0].nack()
-        until(lambda: jobs[0]._delivery.is_interrupted)
+        until(lambda: jobs[0]._delivery.interruption)
         may_ack.append(jobs[0]._may_ack_late)
         worker.stop()
         is_down.clear()
@@ -165,9 +165,9 @@ def test_a_call_that_never_reached_its_task_is_not_acked_late(jobs: rrmq.Topic) 
 
         def __post_init__(self) -> None:
             loads.append(self.value)
-            if len(loads) == 1 and (batch := current_delivery.get()):
+            if len(loads) == 1 and (batch := current_call.get()):
                 # An outage has this effect if it outlasts the lease while the arguments are loaded.
-                batch.jobs[0].interrupt(has_expired=True)
+                batch.deliveries[0].interrupt(has_expired=True)
 
     @jobs.batch_task(Slow, name="add")
     def add(calls: list[rrmq.Call[Slow]]) -> None:

@@ -17,10 +17,10 @@ from test_command import Command
 
 import rrmq
 from rrmq._command.ring import Ring
-from rrmq._consuming.leases import Leases
+from rrmq._consuming.lease_extender import LeaseExtender
+from rrmq._consuming.prefetch_buffer import PrefetchBuffer
 from rrmq._consuming.prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
-from rrmq._consuming.slots import Slots
-from rrmq._messages.delivery import Delivery
+from rrmq._messages.delivery import Delivery, Origin
 from rrmq._transport.transport import Transport
 
 
@@ -106,7 +106,7 @@ def test_the_first_start_is_reported_only_under_a_limit_below_three(
     async def announce(*arguments: object, **_: object) -> None:
         announced.append(arguments)
 
-    monkeypatch.setattr(Leases, "announce", announce)
+    monkeypatch.setattr(LeaseExtender, "announce", announce)
     with topic.start(lambda _: None):
         topic.publish_and_wait(1, max_failures=1, max_crashes=limit)
     assert len(announced) == reports
@@ -123,15 +123,15 @@ def test_the_first_start_is_reported_only_under_a_limit_below_three(
 def test_the_start_after_a_required_report_is_reported_too(
     topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, options: dict[str, Any], count: int
 ) -> None:
-    announce, announced = Leases.announce, list[str]()
+    announce, announced = LeaseExtender.announce, list[str]()
 
-    async def announce_and_note(self: Leases, deliveries: Any, *, has_waited: bool) -> None:
+    async def announce_and_note(self: LeaseExtender, deliveries: Any, *, has_waited: bool) -> None:
         announced.append(deliveries[0].id)
         await announce(self, deliveries, has_waited=has_waited)
 
-    monkeypatch.setattr(Leases, "announce", announce_and_note)
+    monkeypatch.setattr(LeaseExtender, "announce", announce_and_note)
     # On a slow machine, a late response or a wait in the buffer would cause further reports.
-    for module in ("consumer", "receiver"):
+    for module in ("handler_run", "receiver"):
         monkeypatch.setattr(f"rrmq._consuming.{module}.WAITING_SECONDS_MAX", 3600)
     ids = [each.id for each in topic.publish_many([rrmq.Message(0, **options), 1, 2], max_crashes=3)]
     with topic.start(lambda _: None, prefetch=0):
@@ -140,24 +140,24 @@ def test_the_start_after_a_required_report_is_reported_too(
 
 
 def create_delivery(max_crashes: int, **fields: object) -> Delivery:
-    return Delivery(fields, None, None, False, 1, 0, 0, max_crashes, None, max_crashes >= 3)
+    return Delivery(fields, None, None, False, 1, 0, 0, max_crashes, Origin(), max_crashes >= 3)
 
 
 def test_a_durable_job_becomes_a_suspect_although_its_steps_reset_its_crashes() -> None:
-    assert create_delivery(3, expiredLeases=2, crashes=1, hasSteps=True).is_suspect
-    assert not create_delivery(3, expiredLeases=2, crashes=1).is_suspect
+    assert create_delivery(3, expiredLeaseExtender=2, crashes=1, hasSteps=True).is_suspect
+    assert not create_delivery(3, expiredLeaseExtender=2, crashes=1).is_suspect
 
 
 def test_a_job_whose_limit_was_lowered_to_one_gets_no_second_run() -> None:
-    assert not create_delivery(1, expiredLeases=1, crashes=1).is_at_risk
-    assert create_delivery(2, expiredLeases=1, crashes=1).is_at_risk
+    assert not create_delivery(1, expiredLeaseExtender=1, crashes=1).is_at_risk
+    assert create_delivery(2, expiredLeaseExtender=1, crashes=1).is_at_risk
 
 
 def test_a_job_that_is_canceled_in_the_buffer_of_a_frozen_process_does_not_start(
     topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     # A frozen process cannot release its prefetched jobs.
-    monkeypatch.setattr(Slots, "shed", lambda *_: [])
+    monkeypatch.setattr(PrefetchBuffer, "shed", lambda *_: [])
     monkeypatch.setattr(PrefetchSize, "estimate", lambda *_: 10)
     ids = [each.id for each in topic.publish_many(["slow", "canceled", "last"], max_crashes=3)]
     started: list[str] = []

@@ -155,8 +155,8 @@ def test_a_timed_out_thread_blocks_neither_later_jobs_nor_the_shutdown(target: r
 def test_the_number_of_hung_threads_is_limited(
     target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("rrmq._consuming.timeouts.HUNG_MAX", 1)
-    monkeypatch.setattr("rrmq._consuming.timeouts.UNWIND_SECONDS", 0)
+    monkeypatch.setattr("rrmq._consuming.job_timeout.HUNG_MAX", 1)
+    monkeypatch.setattr("rrmq._consuming.job_timeout.UNWIND_SECONDS", 0)
     finish, started = threading.Event(), list[int]()
 
     def handle(job: rrmq.Job) -> None:

@@ -42,7 +42,7 @@ def test_a_response_in_flight_does_not_overtake_released_jobs(
     with topic.start(handle, concurrency=1, prefetch=4) as worker:
         until(is_held.is_set)
         worker.pause(wait=False)
-        until(lambda: not worker._consumer._slots.buffer)
+        until(lambda: not worker._consumer.slots.prefetched)
         worker.resume()
         is_resumed.set()
         until(lambda: len(started) >= JOBS)

@@ -13,7 +13,8 @@ from rrmq._command.job_tracker import JobTracker
 from rrmq._command.leases import WorkerClient
 from rrmq._command.roster import CANCELED, LEASED, OVERDUE, RUNNING, Roster, create_roster_file
 from rrmq._consuming.consumer import Consumer
-from rrmq._consuming.timeouts import TimeLimit
+from rrmq._consuming.handler_run import HandlerRun
+from rrmq._consuming.observer import TimeLimit
 from rrmq._messages.codec import TopicCodec
 from rrmq._messages.delivery import Delivery
 from rrmq.testing._execution import IdleConsumer
@@ -119,8 +120,9 @@ def test_a_missing_job_ends_only_a_handler_that_had_its_lease(
 ) -> None:
     delivery = create_delivery()
     if has_lease:
-        consumer._leases.held.add(delivery)
+        consumer.leases.held.add(delivery)
     if has_handler:
-        consumer._slots.waiting.add(delivery)
-    consumer.abandon(delivery, "unknown-message")
-    assert (delivery.kill_at is not None) == is_killed
+        with consumer.slots.lock:
+            HandlerRun(consumer, [delivery], is_queued=False).move_to("idle")
+    consumer.leases.lose(delivery, "unknown-message")
+    assert delivery.is_overdue == is_killed

@@ -128,7 +128,7 @@ async def ignore(_: object) -> None: ...
 async def test_a_worker_cancels_its_poll_instead_of_waiting_for_a_response(
     cluster: Cluster, relay: Relay, monkeypatch: pytest.MonkeyPatch, action: str, settings: dict[str, Any]
 ) -> None:
-    monkeypatch.setattr("rrmq._consuming.consumer.POLL_SECONDS", 20)
+    monkeypatch.setattr("rrmq._consuming.receiver.POLL_SECONDS", 20)
     async with rrmq.connect_async(relay.url) as client:
         worker = client.topic(cluster.create_topic(**settings)).start(ignore)
         await wait_until(lambda: relay.count(b'"waitMs":20000'))

@@ -6,11 +6,11 @@ from typing import cast
 
 import pytest
 
-from rrmq._consuming import slots as slots_module
-from rrmq._consuming.consumer import TICK_SECONDS
+from rrmq._consuming.prefetch_buffer import PrefetchBuffer
 from rrmq._consuming.prefetch_size import PrefetchSize
 from rrmq._consuming.shared_slots import Share
 from rrmq._consuming.slots import Slots
+from rrmq._consuming.ticker import TICK_SECONDS
 from rrmq._messages.delivery import Delivery
 
 JOBS = 6000
@@ -48,32 +48,37 @@ def drain(
     Either the running handlers take that long, or the worker has too many durable handlers that wait.
     """
     now = stalled_until = tick_at = 0.0
-    monkeypatch.setattr(slots_module, "monotonic", lambda: now)
+    for module in ("slots", "prefetch_buffer"):
+        monkeypatch.setattr(f"rrmq._consuming.{module}.monotonic", lambda: now)
     controls = Controls(concurrency)
-    slots = Slots(controls, lambda _: None)
+    slots = Slots(controls, lambda: None)
+    buffer = PrefetchBuffer(controls, slots)
     slots.lock.acquire()
-    ends: dict[Delivery, float] = {}
+    ends: dict[Job, float] = {}
     ready, started, deliveries, receives = JOBS, 0, 0, 0
     wanted, response_at = 0, math.inf
     while started < JOBS:
         if now >= response_at:
-            slots.add([cast(Delivery, Job(now)) for _ in range(wanted)])
+            buffer.push([cast(Delivery, Job(now)) for _ in range(wanted)])
             slots.prefetch_size.note_round_trip(ROUND_TRIP_SECONDS)
             slots.prefetch_size.note_response(0)
             response_at = math.inf
         for job in [each for each, end in ends.items() if end <= now]:
             del ends[job]
-            slots.leave(job)
-        while not (is_durable and now < stalled_until) and (taken := slots.take(block=False)):
+            slots.give_back(job)
+        while not (is_durable and now < stalled_until) and (taken := buffer.take()):
+            job = cast(Job, taken[0])
+            job.started_at = now
+            slots.take(job)
             started += 1
             if started % burst == 0 and started <= burst * stalls_max:
                 stalled_until = now + 1
-            ends[taken] = max(now + QUICK_SECONDS, 0 if is_durable else stalled_until)
+            ends[job] = max(now + QUICK_SECONDS, 0 if is_durable else stalled_until)
         controls.waiting_max = 0 if is_durable and now < stalled_until else 1000
         if now >= tick_at:
-            ready += len(slots.shed(now, 30))
+            ready += len(buffer.shed(now, 30))
             tick_at = now + TICK_SECONDS
-        if response_at == math.inf and (wanted := min(slots.count_wanted(may_prefetch=True), ready)) > 0:
+        if response_at == math.inf and (wanted := min(buffer.count_wanted(may_prefetch=True), ready)) > 0:
             ready, deliveries, receives = ready - wanted, deliveries + wanted, receives + 1
             response_at = now + ROUND_TRIP_SECONDS
         now = min(tick_at, response_at, *ends.values())

@@ -10,7 +10,7 @@ from rrmq._platform.network import BlockingNetwork
 
 def test_bodies_arrive_unchanged_and_in_order(topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch) -> None:
     # After a stall, the worker would release its prefetched jobs, and later jobs could overtake them.
-    monkeypatch.setattr("rrmq._consuming.slots.WAITING_SECONDS_MAX", TIMEOUT)
+    monkeypatch.setattr("rrmq._consuming.prefetch_buffer.WAITING_SECONDS_MAX", TIMEOUT)
     bodies = [None, 0, "", "ü\ud800", 2**70, {"a": [1.5]}, "x" * 9000, "y" * 9000, b"", b"\xff", b"{}" * 500]
     receipts = topic.publish_many(bodies) + topic.publish_many(bodies, attributes={"a": "b"})
     seen: list[object] = []

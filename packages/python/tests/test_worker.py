@@ -12,7 +12,7 @@ import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
 
 import rrmq
-import rrmq._consuming.leases
+import rrmq._consuming.lease_extender
 
 
 @pytest.mark.parametrize("is_raised", [True, False])
@@ -187,13 +187,13 @@ def test_a_job_timeout_fails_the_attempt(target: rrmq.Topic) -> None:
 def test_the_job_timeout_does_not_count_a_slow_announcement(
     target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    extend = rrmq._consuming.leases.Leases.extend
+    extend = rrmq._consuming.lease_extender.LeaseExtender.extend
 
     async def extend_slowly(*args: Any, **kwargs: Any) -> bool:
         await asyncio.sleep(2)
         return await extend(*args, **kwargs)
 
-    monkeypatch.setattr("rrmq._consuming.leases.Leases.extend", extend_slowly)
+    monkeypatch.setattr("rrmq._consuming.lease_extender.LeaseExtender.extend", extend_slowly)
     target.start(lambda job: job.body, job_timeout=1.5)
     assert target.publish_and_wait(1, timeout=TIMEOUT) == 1
 

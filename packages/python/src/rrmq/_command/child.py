@@ -19,14 +19,16 @@ from pkgutil import resolve_name
 
 from .._common.log import log
 from .._consuming.async_worker import AsyncWorker
-from .._consuming.consumer import Consumer, Observer
+from .._consuming.consumer import Consumer
+from .._consuming.job_timeout import UNWIND_SECONDS
+from .._consuming.observer import Observer, TimeLimit
 from .._consuming.shared_slots import SharedSlots
 from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
-from .._consuming.timeouts import UNWIND_SECONDS, TimeLimit
 from .._errors import RrmqError
 from .._handlers.settlements import Settlement
 from .._messages.delivery import Delivery, suspect_ids
+from .._messages.handler_call import HandlerCall
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now
 from .._platform.signals import stop_on_signals
@@ -55,7 +57,7 @@ RELOAD_SECONDS = 3
 CLEANUP_SECONDS = EXIT_SECONDS / 2
 
 
-class Child(Observer):
+class Child(Observer[Consumer]):
     owns_process = True
 
     def __init__(
@@ -78,8 +80,8 @@ class Child(Observer):
         # The slots in which earlier processes still run jobs, by topic.
         self._busy = busy or {}
         self.slots = SharedSlots(settings.max_concurrency) if settings.max_concurrency else None
-        # The timed-out handlers that have not ended. A job that started now would delay their kill.
-        self._timed_out: set[Delivery] = set()
+        # The timed-out handlers that have not ended, and when. A new job would delay their kill.
+        self._timed_out: dict[HandlerCall[Delivery], float] = {}
         # The jobs whose unconfirmed outcomes the supervisor could not send.
         self._unsaved: set[Delivery] = set()
         self._sharing = threading.Lock()
@@ -142,9 +144,11 @@ class Child(Observer):
         if self._roster:
             self._roster.mark_batch(deliveries, BATCHED | ORDERED if is_ordered else BATCHED)
 
-    def note_started(self, consumer: Consumer, delivery: Delivery, *, is_new: bool) -> None:
+    def note_started(
+        self, consumer: Consumer, delivery: Delivery, limit: TimeLimit | None, *, is_new: bool
+    ) -> None:
         if self._roster:
-            self._roster.start(id(consumer), delivery, consumer.find_limit(delivery))
+            self._roster.start(id(consumer), delivery, limit)
         if is_new and next(self._started_jobs) == self._settings.max_jobs:
             log.info("The process has started %d jobs, and stops after them.", self._settings.max_jobs)
             self._start_retiring()
@@ -157,9 +161,9 @@ class Child(Observer):
         if self._roster:
             self._roster.clear(delivery, RUNNING)
 
-    def note_limit(self, consumer: Consumer, delivery: Delivery) -> None:
+    def note_limit(self, delivery: Delivery, limit: TimeLimit) -> None:
         if self._roster:
-            self._roster.set_limit(delivery, consumer.find_limit(delivery))
+            self._roster.set_limit(delivery, limit)
 
     def note_overdue(
         self, consumer: Consumer, delivery: Delivery, limit: TimeLimit | None, *, is_canceled: bool
@@ -168,19 +172,18 @@ class Child(Observer):
             flags = (CANCELED if is_canceled else 0) | (FAILED if limit else 0)
             self._roster.mark_overdue(id(consumer), delivery, flags, limit)
         if not self.kill_after:
-            self._timed_out.add(delivery)
+            self._timed_out.setdefault(delivery.run, time.monotonic())
             self._reserve_slots()
 
     def note_returned(self, delivery: Delivery) -> None:
         if self._roster:
             self._roster.clear(delivery, OVERDUE)
-        if delivery in self._timed_out:
-            self._timed_out.remove(delivery)
+        if self._timed_out.pop(delivery.run, None):
             self._reserve_slots()
 
     def has_hung_handler(self) -> bool:
         cutoff = time.monotonic() - UNWIND_SECONDS
-        return any(not each.awaits_kill(cutoff) for each in self._timed_out.copy())
+        return any(each <= cutoff for each in self._timed_out.copy().values())
 
     def get_kept_at(self) -> float:
         return self._roster.kept_at if self._roster else super().get_kept_at()

@@ -11,7 +11,7 @@ from collections.abc import Collection
 from time import monotonic
 
 from .._common.log import log
-from .._consuming.timeouts import UNWIND_SECONDS
+from .._consuming.job_timeout import UNWIND_SECONDS
 from .._handlers.reports import describe_job
 from .._handlers.settlements import Kind
 from .leases import WorkerClient, extend_leases, settle_leases

@@ -60,7 +60,7 @@ class WorkerClient:
         """
         settlements = {job: _to_settlement(job) for job in jobs}
         transport = self._connect(seconds)
-        settler = Settler(transport, self.topic, _ignore, _ignore, dict, _ignore)
+        settler = Settler(transport, self.topic, _ignore, _ignore, _ignore)
         settler.unsent.extend(settlements.values())
         # A release would repeat a job without counting the crash, even with `max_crashes=1`.
         settler.close(releases_blocked=False)

@@ -38,17 +38,19 @@ async def finish_jobs(
     while True:
         seconds = monotonic() - started_at
         workers = [each for each in consumers if each.parent is None]
-        is_working = any(each.running_count or each.running_hooks for each in consumers)
+        is_working = any(each.slots.running or each.hooks.running for each in consumers)
         if not is_working and (paused.done() or seconds > WAITING_SECONDS_MAX):
             return
         busy = Counter[str]()
         for each in workers:
-            busy[each.codec.name] += each.running_count
+            busy[each.codec.name] += len(each.slots.running)
             # The application may have resumed the worker.
             if not each.is_paused:
                 each.set_paused(True)
-        has_jobs = is_working or any(each.waiting_count for each in workers)
-        has_idle_slot = any(each.running_count + each.reserved_slots < each.concurrency for each in workers)
+        has_jobs = is_working or any(each.slots.idle for each in workers)
+        has_idle_slot = any(
+            len(each.slots.running) + each.reserved_slots < each.concurrency for each in workers
+        )
         needs_replacement = has_jobs and has_idle_slot and seconds > HANDOVER_SECONDS
         is_due = reported is not None or is_replaced() or needs_replacement
         if is_due and busy != reported:

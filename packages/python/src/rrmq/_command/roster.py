@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from time import monotonic
 from typing import IO, NamedTuple
 
-from .._consuming.timeouts import TimeLimit
+from .._consuming.observer import TimeLimit
 from .._handlers.settlements import Settlement
 from .._messages.delivery import Delivery
 from .ring import Ring

@@ -14,7 +14,7 @@ from .._common.schema import Schema
 from .._errors import JobFailed
 from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
-from .._messages.delivery import Delivery, current_delivery
+from .._messages.delivery import Delivery, current_call
 from .._platform.loop import await_awake, await_on
 from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
@@ -25,13 +25,13 @@ from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import AsyncSignalLoop
 from .._steps.tasks import RaceResult, TaskCaller
-from .batches.consumer import BatchConsumer
+from .batches.batch_handler import handle_batch_async
 from .batches.limits import BatchLimits
-from .batches.running import handle_batch_async
-from .completions import HookTasks, combine_hooks
 from .consumer import Consumer
 from .context import isolate
 from .dead_hook import DeadHook
+from .handler_run import HandlerRun
+from .hook_calls import HookTasks, combine_hooks
 from .job import (
     UNCHANGED,
     BaseJob,
@@ -252,23 +252,24 @@ class AsyncJob(BaseJob[Body]):
 async def handle(
     host: StepHost[Consumer],
     handler: Handler,
-    delivery: Delivery,
+    run: HandlerRun,
     middleware: Sequence[Middleware],
     is_loop_ending: Callable[[], bool],
 ) -> None:
     """Runs one job in the calling task, and decides its outcome."""
+    delivery = run.deliveries[0]
     host.note_delivery(delivery)
-    if host.consumer.needs_announcement(delivery):
-        await await_on(host.consumer.announce(delivery))
-    if delivery.is_interrupted:
+    if run.needs_announcement():
+        await await_on(run.announce())
+    if delivery.interruption:
         return
-    host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
+    host.consumer.observer.note_started(host.consumer, delivery, run.limit, is_new=True)
     job: AsyncJob = AsyncJob(host, delivery)
     if host.consumer.options.get("on_failed"):
         delivery.job = job
     with isolate(), observing(delivery, job.topic):
         current_consumer.set(host.consumer.parent or host.consumer)
-        current_delivery.set(delivery)
+        current_call.set(run)
         try:
             value = await call_handler_async(middleware, handler, job)
         except BaseException as raised:
@@ -277,7 +278,8 @@ async def handle(
             if isinstance(raised, asyncio.CancelledError):
                 # If the loop is shutting down, the job is released instead of failed.
                 await asyncio.sleep(0)
-                delivery.is_interrupted |= is_loop_ending()
+                if is_loop_ending() and not delivery.interruption:
+                    delivery.interruption = "final"
             value = raised
         error = value if isinstance(value, BaseException) else None
         if job._caller:
@@ -306,18 +308,18 @@ class AsyncWorker:
         # A companion is created on the background loop, and runs on the loop of its owner.
         self._owner: AsyncWorker = owner or self
         self._loop: asyncio.AbstractEventLoop = owner._loop if owner else asyncio.get_running_loop()
-        self._tasks: dict[asyncio.Task[None], Delivery] = {}
+        self._tasks: dict[asyncio.Task[None], HandlerRun] = {}
         self._context: Context = owner._context if owner else copy_context()
         settings, dispatch = parse_settings(options), partial(self._schedule, self._dispatch)
         hook, on_dead = combine_hooks(options), options.get("on_dead")
         self._handle = handle_batch_async if batch else handle
-        create: Callable[..., Consumer] = partial(BatchConsumer, batch) if batch else Consumer
-        self._consumer = create(
+        self._consumer = Consumer(
             topic._transport,
             topic._codec,
             options,
             WAITING_DEFAULT,
             dispatch,
+            batch=batch,
             start_hook=HookTasks(hook, self._schedule).start if hook else None,
             run_companions=DeadHook(topic.name, on_dead, self._start_companion).run if on_dead else None,
             parent=parent,
@@ -383,21 +385,19 @@ class AsyncWorker:
             self._consumer.stop(0)
 
     def _dispatch(self) -> None:
-        while delivery := self._consumer.take(block=False):
-            work = self._handle(
-                self._host, self._handler, delivery, self._middleware, self._owner._lifetime.done
-            )
-            task = delivery.task = self._loop.create_task(work)
-            self._tasks[task] = delivery
-            delivery.on_interrupt = partial(self._schedule, partial(delivery.cancel_task, task))
-            task.add_done_callback(self._free)
+        while run := self._consumer.dispatcher.take(block=False):
+            work = self._handle(self._host, self._handler, run, self._middleware, self._owner._lifetime.done)
+            task = run.task = self._loop.create_task(work)
+            self._tasks[task] = run
+            run.signal.on_interrupt = partial(self._schedule, partial(run.signal.cancel_task, task))
+            task.add_done_callback(self._end_run)
 
-    def _free(self, task: asyncio.Task[None]) -> None:
-        delivery = self._tasks.pop(task)
-        delivery.task = None
+    def _end_run(self, task: asyncio.Task[None]) -> None:
+        run = self._tasks.pop(task)
+        run.task = None
         if not task.cancelled() and isinstance(error := task.exception(), Exception):
-            self._consumer.fail_unexpectedly(delivery, error)
-        self._consumer.free(delivery)
+            run.fail_unexpectedly(error)
+        run.end()
         self._dispatch()
 
 

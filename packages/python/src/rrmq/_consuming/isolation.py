@@ -8,6 +8,7 @@ from typing import Literal, Protocol
 
 from .._messages.codec import TopicCodec
 from .._messages.delivery import Delivery
+from .consumer_leases import ConsumerLeases
 
 # Suspects get the process to themselves for this long. Then jobs that can afford a failure run beside them.
 EXCLUSIVE_SECONDS = 30
@@ -32,10 +33,7 @@ class Member(Protocol):
     codec: TopicCodec
     is_stopping: bool
     is_paused: bool
-
-    def list_started(self) -> list[Delivery]: ...
-
-    async def spare(self, delivery: Delivery) -> None: ...
+    leases: ConsumerLeases
 
 
 @dataclass(eq=False)
@@ -104,16 +102,17 @@ class Isolation:
         self._is_exclusive = self._suspected_at is not None and now - self._suspected_at < EXCLUSIVE_SECONDS
         for turn in self._waiting:
             is_closed = turn.member.is_stopping or turn.member.is_paused
-            if is_closed or turn.delivery.is_decided or turn.delivery.is_interrupted:
+            if is_closed or turn.delivery.is_decided or turn.delivery.interruption:
                 turn.delivery.interrupt()
                 turn.ended.set()
         waiting = [turn for turn in self._waiting if not turn.ended.is_set()]
-        running = {each: member for member in self.members for each in member.list_started()}
+        running = {each: member for member in self.members for each in member.leases.list_started()}
         starting = self._select(waiting, list(running), now)
         jobs = {each: member for each, member in running.items() if not each.is_decided}
         self._spare(jobs | {turn.delivery: turn.member for turn in starting})
         for turn in () if self._sparing else starting:
-            turn.delivery.started_at, turn.delivery.awaits_turn = now, False
+            turn.delivery.started_at = now
+            turn.delivery.stage = "unreported"
             turn.ended.set()
         self._waiting = [turn for turn in waiting if not turn.ended.is_set()]
         roles = {_find_role(each) for each in (*running, *(turn.delivery for turn in waiting))}
@@ -153,7 +152,7 @@ class Isolation:
         has_risk = any(each.is_at_risk for each in jobs)
         for delivery in filter(_can_spare, jobs) if has_risk and len(jobs) > 1 else ():
             delivery.is_spared = True
-            task: asyncio.Task[object] = asyncio.create_task(jobs[delivery].spare(delivery))
+            task: asyncio.Task[object] = asyncio.create_task(jobs[delivery].leases.spare(delivery))
             self._sparing.add(task)
             task.add_done_callback(self._sparing.discard)
         self._is_exposed = has_risk and (bool(self._sparing) or any(map(_can_spare, jobs)))

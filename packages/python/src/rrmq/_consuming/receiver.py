@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from time import monotonic
-from typing import TypeVar
+from typing import Protocol, TypeVar
 
 from .._common.durations import to_ms
 from .._common.json import Json
@@ -18,14 +18,15 @@ from .._handlers.settlements import Settlement
 from .._messages.codec import encode, with_field
 from .._messages.delivery import BYTES_CODING, Delivery, parse_received
 from .._platform.http import OnInterim
-from .._transport.transport import SILENCE_SECONDS, Transport, is_outage, topic_path
-from .leases import Leases
+from .._transport.transport import SILENCE_SECONDS, is_outage, topic_path
+from .consumer_leases import ConsumerLeases, LeaseParts
 from .prefetch_size import WAITING_SECONDS_MAX
-from .settler import Settler, encode_list, expand_results
-from .slots import Slots
+from .settler import encode_list, expand_results
 
 T = TypeVar("T")
 
+# A dead connection looks like a long poll until the response is overdue, so polls are short.
+POLL_SECONDS = 1.0
 # The time between the interim responses of a held request. A shorter poll would time out between them.
 HOLD_SECONDS = 1
 # Requests for free slots overlap so that a slot waits about this long for the next request.
@@ -88,38 +89,26 @@ class _Poll:
             self.is_cancelable = False
 
 
+class ReceiverParts(LeaseParts, Protocol):
+    leases: ConsumerLeases
+
+
 class Receiver:
-    def __init__(
-        self,
-        transport: Transport,
-        topic: str,
-        slots: Slots,
-        leases: Leases,
-        settler: Settler,
-        on_received: Callable[[list[Delivery]], None],
-        accepts_jobs: Callable[[], bool],
-        on_end: Callable[[], None],
-    ) -> None:
-        """`on_end` is called after each request."""
+    def __init__(self, parts: ReceiverParts, accepts_jobs: Callable[[], bool]) -> None:
         # The permanent error that has ended a request.
         self.error: Exception | None = None
         # Whether the topic limits its concurrency or its rate.
         self.is_limited = False
         # Whether the last request was refused because the topic is paused.
         self.is_topic_paused = False
-        # The average size of the jobs in the last response, and whether they must complete in their order.
-        self.bytes_each = 0
-        self.is_ordered = False
-        # The jobs whose release must take effect before the next request.
-        self.releasing: set[Delivery] = set()
-        self._transport = transport
-        self._topic = topic
-        self._slots = slots
-        self._leases = leases
-        self._settler = settler
-        self._on_received = on_received
+        self._parts = parts
+        self._transport = parts.transport
+        self._topic = parts.codec.name
+        self._slots = parts.slots
+        self._buffer = parts.buffer
+        self._leases = parts.leases.extender
+        self._settler = parts.leases.settler
         self._accepts_jobs = accepts_jobs
-        self._on_end = on_end
         self._polls: dict[_Poll, asyncio.Task[None]] = {}
         # Whether the last response had all the jobs that were requested, which suggests a backlog.
         self._was_full = False
@@ -139,14 +128,27 @@ class Receiver:
     @property
     def can_request(self) -> bool:
         """Whether the next request could be sent now, and would be the only one."""
-        return not (self._polls or self.releasing) and self._accepts_jobs()
+        return not (self._polls or self._settler.releasing) and self._accepts_jobs()
+
+    async def run(self) -> None:
+        """Returns when a stopping worker has no request left, or raises a permanent error."""
+        parts, ticker = self._parts, self._parts.ticker
+        while self._polls or not (parts.is_stopping or self.error):
+            ticker.changed.clear()
+            self.refill(POLL_SECONDS)
+            if parts.is_paused or (parts.is_stopping and not self._buffer.is_draining):
+                self.withdraw()
+            ticker.plan_tick()
+            await ticker.changed.wait()
+        if self.error:
+            raise self.error
 
     def refill(self, wait: float) -> None:
         """Starts a request if the worker has room for jobs. A long poll takes `wait` seconds."""
         if share := self._slots.share:
             with share.lock:
                 share.assign()
-        if self.releasing or not self._accepts_jobs() or (self._polls and not self._may_overlap()):
+        if self._settler.releasing or not self._accepts_jobs() or (self._polls and not self._may_overlap()):
             return
         wanted, slots = self._count_wanted()
         if not (slots if self._polls else wanted):
@@ -155,7 +157,7 @@ class Receiver:
         if self.is_limited:
             # A longer poll would lease jobs for the slot that a partial batch has taken in the meantime.
             with self._slots.lock:
-                longest = min(wait, self._slots.count_seconds_left())
+                longest = min(wait, self._buffer.count_seconds_left())
             if longest <= 0:
                 return
         has_turn = share is not None and share.has_turn
@@ -177,11 +179,14 @@ class Receiver:
                 poll.is_cancelable = False
                 task.cancel()
 
-    def keep_order(self, released: Delivery) -> None:
-        """Keeps later jobs from overtaking one that is being released. Pass the earliest job last."""
-        self.releasing.add(released)
-        for poll in self._polls:
-            poll.released_id = released.id
+    def release(self, unstarted: list[Delivery]) -> None:
+        """Releases jobs so that later ones cannot overtake them. Pass the earliest job last."""
+        for delivery in unstarted:
+            if self._parts.concurrency == 1 and not delivery.is_decided:
+                self._settler.releasing.add(delivery)
+                for poll in self._polls:
+                    poll.released_id = delivery.id
+            self._parts.leases.release(delivery)
 
     def report_slots(self) -> dict[str, str]:
         """Adds the newly freed slots to a waiting request, and returns the header that tells the leader."""
@@ -217,11 +222,11 @@ class Receiver:
         """Returns the size and the free slots of the next request, or of the one after `ending`."""
         requested = sum(each.wanted for each in self._polls if each is not ending)
         with self._slots.lock:
-            slots = self._slots.count_wanted(requested, may_prefetch=False)
+            slots = self._buffer.count_wanted(requested, may_prefetch=False)
             # A prefetched message would count toward the topic's limits.
             if self.is_limited or (self._is_quiet and not slots):
                 return slots, slots
-            wanted = self._slots.count_wanted(requested, may_prefetch=True)
+            wanted = self._buffer.count_wanted(requested, may_prefetch=True)
             return wanted, min(slots, wanted)
 
     async def _run(self, poll: _Poll, wait: float) -> None:
@@ -232,7 +237,9 @@ class Receiver:
         finally:
             self._return_acks(poll, None)
             del self._polls[poll]
-            self._on_end()
+            # The next request starts before the settler wakes, so that it can carry the queued acks.
+            self.refill(wait)
+            self._parts.ticker.changed.set()
 
     async def _outlast_outage(self, poll: _Poll, wait: float) -> None:
         """Receives one batch. Raises only if the error is permanent."""
@@ -266,7 +273,7 @@ class Receiver:
             return
         wanted = poll.wanted
         slots = poll.slots
-        options = {"max": wanted, "waitMs": to_ms(poll.wait), **self._slots.receive_fields}
+        options = {"max": wanted, "waitMs": to_ms(poll.wait), **self._buffer.receive_fields}
         if not (self._leases.follows_topic and self._is_lease_reported):
             options["leaseMs"] = to_ms(self._leases.seconds)
         body = encode(options)
@@ -324,9 +331,15 @@ class Receiver:
             # The response may have gone unread while a handler held the GIL, so the leases may have ended.
             for each in deliveries:
                 each.is_extension_due = True
-        if not deliveries or poll.released_id in (None, deliveries[0].id):
-            return self._on_received(deliveries)
-        self.releasing.update(deliveries)
+        if not deliveries:
+            return
+        if poll.released_id in (None, deliveries[0].id):
+            self._parts.observer.note_held(self._parts, deliveries)
+            with self._slots.lock:
+                self._buffer.push(deliveries)
+            self._slots.on_available()
+            return
+        self._settler.releasing.update(deliveries)
         self._settler.unsent.extend(Settlement(each, "release") for each in deliveries)
         self._settler.wake.set()
 
@@ -345,8 +358,6 @@ class Receiver:
         )
         deliveries, reply = parse_received(response, sent_at)
         self.is_topic_paused = False
-        self.bytes_each = len(response.content) // max(len(deliveries), 1)
-        self.is_ordered = "ordered" in reply
         return deliveries, reply
 
     def _return_acks(self, poll: _Poll, results: list[Json] | None) -> bool:

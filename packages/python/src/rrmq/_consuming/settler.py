@@ -55,17 +55,18 @@ class Settler:
         topic: str,
         on_settled: Callable[[Delivery], None],
         start_hook: Callable[[Any, object], None],
-        report_slots: Callable[[], dict[str, str]],
         on_round_trip: Callable[[float], None],
     ) -> None:
-        """`report_slots` returns the headers that report the slots that have become free."""
         self.unsent: deque[Settlement] = deque()
         self.wake = asyncio.Event()
+        # The jobs whose release must take effect before the next receive request.
+        self.releasing: set[Delivery] = set()
+        # Returns the headers that report the slots that have become free.
+        self.report_slots: Callable[[], dict[str, str]] = dict
         self._transport = transport
         self._topic = topic
         self._on_settled = on_settled
         self._start_hook = start_hook
-        self._report_slots = report_slots
         self._on_round_trip = on_round_trip
         self._sending: list[Settlement] = []
         # The number of acks that receive requests are carrying.
@@ -157,7 +158,7 @@ class Settler:
             response = await self._transport.request(
                 topic_path(self._topic, "settle"),
                 b"{%b}" % b",".join(lists),
-                headers={**self._transport.worker_header, **self._report_slots()},
+                headers={**self._transport.worker_header, **self.report_slots()},
                 urgent=True,
             )
         except RrmqError as error:
@@ -203,6 +204,7 @@ class Settler:
         if settlement.kind != "progress":
             # The job and the exception's traceback both refer back to the delivery.
             settlement.delivery.job = settlement.delivery.error = None
+            self.releasing.discard(settlement.delivery)
             self._on_settled(settlement.delivery)
 
     def _handle_refusal(self, settlement: Settlement, code: str, detail: str) -> None:
@@ -220,7 +222,7 @@ class Settler:
         is_blocked = code in BLOCKED_CODES or code == "disk-full"
         is_expected = code == "cancelled" or (code in LOST_CODES and delivery.is_revocable)
         is_failure = settlement.kind == "ack" and not (is_blocked or code in LOST_CODES)
-        if not ((is_blocked and settlement.pause) or is_expected or is_failure or delivery.is_interrupted):
+        if not ((is_blocked and settlement.pause) or is_expected or is_failure or delivery.interruption):
             log.warning("Job %s in %r: %s", delivery.id, self._topic, reason)
         self._blocked.pop(settlement, None)
         if code in LOST_CODES or settlement.kind != "ack":

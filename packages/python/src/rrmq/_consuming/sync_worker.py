@@ -17,7 +17,7 @@ from .._common.schema import Schema
 from .._errors import JobFailed
 from .._handlers.reports import observing
 from .._messages.codec import Body, ChildOptions, Message, Result
-from .._messages.delivery import Delivery, current_delivery
+from .._messages.delivery import Delivery, current_call
 from .._platform.loop import block_on, submit, wait_for_result
 from .._platform.process import refuse_main_import, require_real_threads
 from .._platform.signals import stop_on_signals
@@ -28,13 +28,13 @@ from .._steps.host import StepHost, parse_settings
 from .._steps.policy import StepPolicy
 from .._steps.signal_loops import SignalLoop
 from .._steps.threaded import ThreadCaller
-from .batches.consumer import BatchConsumer
+from .batches.batch_handler import handle_batch
 from .batches.limits import BatchLimits
-from .batches.running import handle_batch
-from .completions import HookThreads, combine_hooks
 from .consumer import Consumer
 from .context import copy_for_threads, isolate
 from .dead_hook import DeadHook
+from .handler_run import HandlerRun
+from .hook_calls import HookThreads, combine_hooks
 from .job import (
     UNCHANGED,
     BaseJob,
@@ -258,21 +258,22 @@ class Job(BaseJob[Body]):
 
 
 def handle(
-    host: StepHost[Consumer], handler: Handler, delivery: Delivery, middleware: Sequence[Middleware]
+    host: StepHost[Consumer], handler: Handler, run: HandlerRun, middleware: Sequence[Middleware]
 ) -> None:
     """Runs one job in the calling thread, and decides its outcome."""
+    delivery = run.deliveries[0]
     host.note_delivery(delivery)
-    if host.consumer.needs_announcement(delivery):
-        block_on(host.consumer.announce(delivery))
-    if delivery.is_interrupted:
+    if run.needs_announcement():
+        block_on(run.announce())
+    if delivery.interruption:
         return
-    host.consumer.observer.note_started(host.consumer, delivery, is_new=True)
+    host.consumer.observer.note_started(host.consumer, delivery, run.limit, is_new=True)
     job: Job = Job(host, delivery)
     if host.consumer.options.get("on_failed"):
         delivery.job = job
     with isolate(), observing(delivery, job.topic):
         current_consumer.set(host.consumer.parent or host.consumer)
-        current_delivery.set(delivery)
+        current_call.set(run)
         try:
             value = call_handler(middleware, handler, job)
         except BaseException as raised:
@@ -321,14 +322,14 @@ class Worker:
         hook, on_dead = combine_hooks(options), options.get("on_dead")
         dead_hook = DeadHook(topic.name, on_dead, self._start_companion) if on_dead else None
         self._handle = handle_batch if batch else handle
-        create: Callable[..., Consumer] = partial(BatchConsumer, batch) if batch else Consumer
         with self._lock:
-            self._consumer = create(
+            self._consumer = Consumer(
                 topic._transport,
                 topic._codec,
                 options,
                 WAITING_DEFAULT,
                 self._add_threads,
+                batch=batch,
                 start_hook=HookThreads(hook, self._context).start if hook else None,
                 run_companions=partial(_prepare, set_up, dead_hook) if set_up or dead_hook else None,
                 parent=parent,
@@ -407,7 +408,7 @@ class Worker:
 
     def _count_missing_threads(self) -> int:
         consumer = self._consumer
-        slotless = min(consumer.waiting_count, consumer.waiting_max) + consumer.hung_count
+        slotless = min(len(consumer.slots.idle), consumer.waiting_max) + len(consumer.slots.hung)
         return consumer.concurrency + slotless - self._threads
 
     def _add_threads(self) -> None:
@@ -417,13 +418,13 @@ class Worker:
                 self._threads += 1
 
     def _work(self) -> None:
-        while delivery := self._consumer.take(block=True):
+        while run := self._consumer.dispatcher.take(block=True):
             try:
-                self._context.copy().run(self._handle, self._host, self._handler, delivery, self._middleware)
+                self._context.copy().run(self._handle, self._host, self._handler, run, self._middleware)
             except BaseException as error:
-                self._consumer.fail_unexpectedly(delivery, error)
+                run.fail_unexpectedly(error)
             finally:
-                self._consumer.free(delivery)
+                run.end()
             with self._lock:
                 # Some spare threads stay, so that not every short wait starts a thread.
                 if self._count_missing_threads() < -self._consumer.concurrency:

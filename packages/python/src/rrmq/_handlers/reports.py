@@ -11,7 +11,7 @@ from typing import Any
 from .._common.log import get_logger, guarding, log
 from .._common.tracing import end_span, is_tracing, start_processing
 from .._errors import RetryLater
-from .._messages.delivery import Delivery, current_delivery
+from .._messages.delivery import Delivery, find_current_delivery
 
 # Gets a line for each attempt that does not end with an error in `log`.
 job_log = get_logger("rrmq.jobs")
@@ -75,7 +75,7 @@ def _start_attempt(delivery: Delivery, topic: str) -> None:
     if is_tracing():
         with guarding("Tracing"):
             delivery.span = start_processing(topic, delivery.id, delivery.fields.get("attributes") or {})
-    # This precedes `current_delivery.set`, so that no reference cycle keeps the body in memory.
+    # This precedes `current_call.set`, so that no reference cycle keeps the body in memory.
     delivery.context = copy_context()
 
 
@@ -87,22 +87,24 @@ def _end_attempt(delivery: Delivery, topic: str) -> None:
 
 def report_end(delivery: Delivery, topic: str, outcome: str) -> None:
     """Logs the end of an attempt that has not failed."""
-    if not delivery.is_reported and job_log.isEnabledFor(logging.DEBUG):
+    if delivery.reported:
+        return
+    delivery.reported = "end"
+    if job_log.isEnabledFor(logging.DEBUG):
         seconds = monotonic() - delivery.started_at
         with guarding("Logging"):
             job_log.debug("Job %s %s after %.3f s.", identify(delivery, topic), outcome, seconds)
-    delivery.is_reported = True
 
 
 def report_failure(delivery: Delivery, topic: str, error: BaseException, *, is_final: bool = False) -> None:
     """Reports a failed attempt once. Any thread may call it."""
-    if delivery.is_failure_reported:
+    if delivery.reported == "failure":
         return
-    delivery.is_reported = delivery.is_failure_reported = True
+    delivery.reported = "failure"
     if delivery.job is not None:
         delivery.error = error
     is_dead = is_final or delivery.is_last_attempt
-    if current_delivery.get() is delivery:
+    if find_current_delivery() is delivery:
         # Sentry 2 remembers the exception in this context, and then drops later events for it.
         _report_failure(delivery, topic, error, is_dead)
     else:
@@ -119,7 +121,7 @@ def report_batch_failure(
     first, *others = deliveries
     report_failure(first, topic, error, is_final=is_final)
     for delivery in others:
-        delivery.is_reported = delivery.is_failure_reported = True
+        delivery.reported = "failure"
         if delivery.job is not None:
             delivery.error = error
         if delivery.span:

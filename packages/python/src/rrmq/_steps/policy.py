@@ -8,7 +8,7 @@ from typing import Literal, NamedTuple
 from .._common.durations import Duration, inherit_backoff_cap, to_ms
 from .._errors import RetryLater
 from .._handlers.failures import find_decider, is_rejection
-from .._messages.delivery import Delivery, current_delivery
+from .._messages.delivery import Delivery, current_call
 
 FAILURES_DEFAULT = 3
 BACKOFF_INITIAL_MS = 1000
@@ -37,7 +37,7 @@ class StepPolicy:
 
     def __post_init__(self) -> None:
         # In a handler, the step checks its policy, so that an `except` block cannot mistake it for a failure.
-        if current_delivery.get() is None:
+        if current_call.get() is None:
             self._check()
 
     def _check(self) -> None:
@@ -103,7 +103,7 @@ def resolve_retries(policy: StepPolicy | None, delivery: Delivery) -> Retries:
 def _inherit_retries(delivery: Delivery) -> Retries:
     own = delivery.fields.get("backoff", {})
     defaults = {"initialMs": BACKOFF_INITIAL_MS, "maxMs": BACKOFF_MAX_MS, "jitter": 0}
-    backoff = {**defaults, **(delivery.topic_backoff or {}), **own}
+    backoff = {**defaults, **(delivery.origin.backoff or {}), **own}
     initial_ms, max_ms = backoff["initialMs"], backoff["maxMs"]
     if "maxMs" not in own:
         max_ms = inherit_backoff_cap(initial_ms, max_ms) if "initialMs" in own else max(max_ms, initial_ms)

@@ -54,7 +54,7 @@ class RunOutput:
         is_held = not is_in_function and self.is_replaying
         self._held_progress = value if is_held else b""
         if not is_held:
-            self._consumer.report_progress(self._delivery, value)
+            self._consumer.leases.report_progress(self._delivery, value)
 
     def send_progress(self) -> None:
         """Sends the held progress, unless the run is still replaying."""
@@ -63,7 +63,7 @@ class RunOutput:
 
     def send_final_progress(self) -> None:
         if self._held_progress:
-            self._consumer.report_progress(self._delivery, self._held_progress)
+            self._consumer.leases.report_progress(self._delivery, self._held_progress)
 
     def drop_progress(self) -> None:
         self._held_progress = b""

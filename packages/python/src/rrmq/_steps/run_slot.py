@@ -14,7 +14,6 @@ SLOT_SECONDS_MAX = 5.0
 class RunSlot:
     def __init__(self, run: RunContext) -> None:
         self._host = run.host
-        self._consumer = run.host.consumer
         self._delivery = run.delivery
         self._hosted = run.hosted
         self._turns = run.turns
@@ -27,7 +26,7 @@ class RunSlot:
     def take(self) -> bool:
         """Returns whether the run may work. An idle run must get a slot first."""
         if self._lifecycle.state is RunState.IDLE:
-            if self._consumer.request_slot(self._delivery):
+            if self._delivery.run.request_slot():
                 self._lifecycle.state = RunState.ACTIVE
                 self._deadline = math.inf
                 self.is_evicted = False
@@ -61,5 +60,5 @@ class RunSlot:
         self._turns.schedule()
 
     def _release(self) -> None:
-        self._consumer.yield_slot(self._delivery)
+        self._delivery.run.move_to("idle")
         self._host.note_idle(self._hosted)

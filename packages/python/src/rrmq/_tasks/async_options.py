@@ -9,7 +9,7 @@ from .._consuming.dead_hook import DeadJob
 from .._consuming.options import Middleware, WorkerOptions
 from .._consuming.sync_worker import Job
 from .._handlers.returned import resolve
-from .._messages.delivery import current_delivery
+from .._messages.delivery import find_current_delivery
 from .loops import TaskLoop, call_in_job_thread
 from .running import cancel_on_interrupt
 
@@ -43,7 +43,7 @@ def call_hook(hook: Callable[..., object], loop: TaskLoop, job: object, *rest: o
 
     async def finish() -> object:
         # Only `on_dead` has a job of its own, which can time out.
-        if isinstance(job, DeadJob) and (delivery := current_delivery.get()):
+        if isinstance(job, DeadJob) and (delivery := find_current_delivery()):
             cancel_on_interrupt(delivery)
         return await resolve(value, "The hook")
 

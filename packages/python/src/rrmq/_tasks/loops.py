@@ -16,7 +16,7 @@ from typing import Any, NoReturn, ParamSpec, TypeVar
 from .._common.log import log
 from .._consuming.context import adopt_context
 from .._consuming.job import current_consumer
-from .._messages.delivery import Delivery, current_delivery
+from .._messages.delivery import current_call
 from .._platform.threads import SimpleQueue
 
 P = ParamSpec("P")
@@ -47,8 +47,8 @@ class JobExecutor(ThreadPoolExecutor):
 
     def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         call = super().submit(function, *args, **kwargs)
-        if delivery := current_delivery.get():
-            calls = delivery.thread_calls = delivery.thread_calls or set()
+        if owner := current_call.get():
+            calls = owner.thread_calls = owner.thread_calls or set()
             calls.add(call)
             call.add_done_callback(calls.discard)
         return call
@@ -94,10 +94,10 @@ async def ping_task_loops() -> None:
             await asyncio.sleep(REVIEW_SECONDS / 10)
 
 
-async def wait_for_cleanup(seconds: float, hung: Container[Delivery | None]) -> None:
+async def wait_for_cleanup(seconds: float, hung: Container[object]) -> None:
     """Lets the tasks that a shutdown has canceled finish their `finally` blocks."""
     deadline = monotonic() + seconds
-    while any(each.delivery not in hung for each in _calls.copy()) and monotonic() < deadline:
+    while any(each.owner not in hung for each in _calls.copy()) and monotonic() < deadline:
         await asyncio.sleep(REVIEW_SECONDS)
 
 
@@ -123,7 +123,7 @@ class _Call:
 
     def __init__(self, loop: Loop, work: Work) -> None:
         self.loop = loop
-        self.delivery = current_delivery.get()
+        self.owner = current_call.get()
         self.outcome = _Outcome()
         # The functions that the work needs the thread to call. `None` follows the outcome.
         self.inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
@@ -149,11 +149,11 @@ class _Call:
             return
         # The task of an async middleware lacks the variables that the thread has set in the meantime.
         adopt_context(self._context)
-        _current_call.set(self)
+        _loop_call.set(self)
         _waiting_task.set(None)
-        delivery, outer_task = self.delivery, self.delivery.task if self.delivery else None
-        if delivery:
-            delivery.task = asyncio.current_task()
+        owner, outer_task = self.owner, self.owner.task if self.owner else None
+        if owner:
+            owner.task = asyncio.current_task()
         try:
             value = await self._work()
         except GeneratorExit:
@@ -168,14 +168,14 @@ class _Call:
             self.loop.call_soon(self._end, value, None)
         finally:
             self.has_returned = True
-            if delivery:
-                delivery.task = outer_task
+            if owner:
+                owner.task = outer_task
 
     def _note_shutdown(self) -> None:
         """Releases the job. A second cancellation would cut its `finally` blocks short."""
-        if self.delivery and self.outcome.running():
-            self.delivery.on_interrupt = None
-            self.delivery.interrupt()
+        if self.owner and self.outcome.running():
+            self.owner.signal.on_interrupt = None
+            self.owner.signal.interrupt()
 
     def _end(self, value: object, error: BaseException | None) -> None:
         if error is None:
@@ -184,7 +184,7 @@ class _Call:
             self.outcome.fail(error)
 
 
-_current_call: ContextVar[_Call] = ContextVar("current_call")
+_loop_call: ContextVar[_Call] = ContextVar("loop_call")
 # The call whose asyncio task is waiting for the current thread, and that task's inbox.
 _waiting_task: ContextVar[tuple[_Call, asyncio.Queue[_Call | None]] | None] = ContextVar(
     "waiting_task", default=None
@@ -196,7 +196,7 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
 
     A thread cannot be canceled, so a cancellation takes effect when the function has returned.
     """
-    call = _current_call.get()
+    call = _loop_call.get()
     if call.has_returned:
         # A task that the middleware did not await must not start the handler of a failed job.
         raise asyncio.CancelledError
@@ -222,7 +222,7 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
             continue
         if nested and not cancellation:
             await nested.perform()
-            _current_call.set(call)
+            _loop_call.set(call)
         elif nested and cancellation and nested.outcome.set_running_or_notify_cancel():
             nested.outcome.fail(cancellation)
     if cancellation or not outcome.done():
@@ -242,7 +242,7 @@ class TaskLoop:
     def run(self, work: Work) -> Any:
         """Blocks until `work` has ended. Releases the job if the application's loop cannot finish it."""
         waiting = _waiting_task.get()
-        if waiting and waiting[0].delivery is current_delivery.get():
+        if waiting and waiting[0].owner is current_call.get():
             call = _Call(waiting[0].loop, work)
             return call.outcome.take() if self._serve(call, waiting[1].put_nowait) else self._release()
         if self._loop and not self._is_unavailable(self._loop):
@@ -299,11 +299,11 @@ class TaskLoop:
             )
 
     def _release(self) -> NoReturn:
-        if delivery := current_delivery.get():
+        if owner := current_call.get():
             log.warning(
                 "Job %s is interrupted, because its event loop has stopped or is waiting for the worker. "
                 "To let async tasks finish, stop the worker with `await asyncio.to_thread(worker.stop)`.",
-                delivery.id,
+                owner.deliveries[0].id,
             )
-            delivery.interrupt()
+            owner.signal.interrupt()
         raise asyncio.CancelledError

@@ -17,6 +17,7 @@ from .._consuming.job import BaseJob
 from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
 from .._messages.delivery import Delivery
+from .._messages.handler_call import Signal
 from .._transport.transport import is_temporary
 from .loops import post
 from .mismatches import find_mismatch
@@ -92,12 +93,12 @@ def outlast_outage(prepare: Callable[[], T]) -> T:
             time.sleep(1)
 
 
-def cancel_on_interrupt(delivery: Delivery) -> None:
-    """Makes an interruption of the job cancel the calling task."""
+def cancel_on_interrupt(signal: Signal) -> None:
+    """Makes an interruption of the job or the batch cancel the calling task."""
     task = asyncio.current_task()
     assert task is not None
-    delivery.on_interrupt = partial(post, task.get_loop(), partial(delivery.cancel_task, task))
-    if delivery.reveal_interruption():
+    signal.on_interrupt = partial(post, task.get_loop(), partial(signal.cancel_task, task))
+    if signal.reveal_interruption():
         raise asyncio.CancelledError
 
 

@@ -10,7 +10,7 @@ from django.db import Error, InterfaceError, OperationalError, connections
 from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.transaction import TransactionManagementError
 
-from .._messages.delivery import current_delivery
+from .._messages.delivery import current_call
 
 # These are libpq's PQTRANS_INTRANS and PQTRANS_INERROR.
 _POSTGRESQL_IN_TRANSACTION = (2, 3)
@@ -40,7 +40,7 @@ async def manage_connections_async(_job: object, call_next: Callable[[], Awaitab
 
 def watch_connection(connection: BaseDatabaseWrapper, **_: object) -> None:
     """Makes a connection that a job has opened replace itself after it breaks."""
-    if current_delivery.get() is None:
+    if current_call.get() is None:
         return
     # Otherwise, each thread's idle connection would fail one attempt after a database restart.
     connection.health_check_enabled = True

@@ -14,7 +14,7 @@ from threading import Thread, current_thread
 from typing import Any, TypeVar
 
 from .._consuming.context import ASGIREF_LOCAL, adopt_context
-from .._tasks.loops import Loop, Work, _current_call
+from .._tasks.loops import Loop, Work, _loop_call
 from ._activity import WatchedLoop
 
 T = TypeVar("T")
@@ -68,7 +68,7 @@ class _JobThread(Executor):
     """Uses the job's thread while that waits for the task. Create it in the task."""
 
     def __init__(self, thread: Thread) -> None:
-        self._call = _current_call.get()
+        self._call = _loop_call.get()
         self._afterward = ThreadPoolExecutor(1)
         # The name is that of asgiref's own executor.
         self._work_thread = thread

@@ -15,8 +15,8 @@ from .._common.contract import FAILURES_MAX, PRIORITY_DEFAULT
 from .._common.durations import inherit_backoff_cap, to_ms
 from .._common.json import Json
 from .._common.tracing import remove_trace_context
-from .._consuming.completions import combine_hooks
 from .._consuming.dead_hook import DeadJob
+from .._consuming.hook_calls import combine_hooks
 from .._consuming.middleware import Handler
 from .._consuming.options import WorkerOptions
 from .._handlers.failures import describe

@@ -21,7 +21,7 @@ from .._consuming.options import WorkerOptions
 from .._consuming.sync_worker import Worker
 from .._errors import JobFailed
 from .._messages.codec import TopicCodec, encode
-from .._messages.delivery import current_delivery
+from .._messages.delivery import current_call
 from .._platform.loop import has_loop
 from .._platform.process import can_start_loop
 from .._platform.threads import call_in_new_thread
@@ -143,7 +143,7 @@ class _Eager(Recorder):
     def _run(self, task: AnyTask, message: bytes, call: TaskCall, chain: _Chain) -> Receipt:
         __tracebackhide__ = True
         _current_chain.set(replace(chain, depth=chain.depth + 1, thread=current_thread()))
-        current_delivery.set(None)
+        current_call.set(None)
         try:
             self._run_job(task, message, call, chain)
         except Exception as error:

@@ -55,7 +55,7 @@ class BaseBatchJob(BaseJob[Body]):
 
     @property
     def _is_open(self) -> bool:
-        return not (self._delivery.is_decided or self._delivery.is_interrupted)
+        return self._delivery.outcome == "open" and not self._delivery.interruption
 
     @property
     def _may_ack_late(self) -> bool:
@@ -65,7 +65,7 @@ class BaseBatchJob(BaseJob[Body]):
         self._check_process()
         if not self._is_open:
             # The work has failed, so a job whose lease has expired must not be acked late.
-            self._delivery.may_ack_late = False
+            self._delivery.reveal_interruption()
             return
         if isinstance(reason, BaseException):
             error, text = reason, describe(reason)
@@ -73,11 +73,12 @@ class BaseBatchJob(BaseJob[Body]):
             rejection = Reject(reason or f"The handler called {kind}().")
             error, text = rejection if kind == "reject" else RuntimeError(rejection), describe(rejection)
         report_failure(self._delivery, self.topic, error, is_final=kind == "reject")
-        self._consumer.decide(make_settlement(self._delivery, kind, reason=text, **fields))
+        self._consumer.leases.conclude(make_settlement(self._delivery, kind, reason=text, **fields))
 
     def _settle(self, value: object, error: BaseException | None) -> None:
         super()._settle(value, error)
-        self._delivery.may_ack_late = False
+        if self._delivery.interruption:
+            self._delivery.reveal_interruption()
         if self._delivery.span:
             end_span(self._delivery.span)
 

@@ -12,7 +12,8 @@ from typing import Any
 from .._common.log import log, log_safely
 from .._handlers.reports import capture, identify, tag_events
 from .._handlers.returned import require_finished, resolve
-from .._messages.delivery import current_delivery
+from .._messages.delivery import NO_RUN, current_call
+from .._messages.handler_call import HandlerCall
 from .._platform.process import ending_forks
 from .._platform.threads import SimpleQueue
 from .consumer import Consumer
@@ -40,12 +41,12 @@ def _name_hook(outcome: object) -> str:
 def _running(job: BaseJob[Any], outcome: object) -> Iterator[None]:
     consumer = job._consumer
     # The observer tracks this copy apart from the handler, which may not have left its slot yet.
-    delivery = replace(job._delivery, error=None)
-    consumer.observer.note_started(consumer, delivery, is_new=False)
+    delivery = replace(job._delivery, error=None, run=NO_RUN)
+    consumer.observer.note_started(consumer, delivery, None, is_new=False)
     with isolate():
         tag_events(delivery, job.topic)
         current_consumer.set(consumer)
-        current_delivery.set(delivery)
+        current_call.set(HandlerCall([delivery], delivery))
         try:
             with ending_forks():
                 yield
@@ -92,7 +93,7 @@ class HookThreads:
     def start(self, job: BaseJob[Any], result: object) -> None:
         consumer = job._consumer
         self._calls.put((job, result))
-        if self._threads < consumer.running_hooks:
+        if self._threads < consumer.hooks.running:
             threading.Thread(target=self._work, name=f"rrmq-hook-{self._threads}", daemon=True).start()
             self._threads += 1
             consumer.done.add_done_callback(lambda _: self._calls.put(None))
@@ -104,7 +105,7 @@ class HookThreads:
             except BaseException as error:
                 log_safely(f"{_name_hook(call[1])} failed for job {call[0].id}.", error)
             finally:
-                call[0]._consumer.end_hook()
+                call[0]._consumer.hooks.note_ended()
                 del call  # An idle thread must not keep the last exception.
 
 
@@ -122,4 +123,4 @@ class HookTasks:
     def _create_task(self, job: BaseJob[Any], result: object) -> None:
         task = asyncio.create_task(_call_async(self._hook, job, result))
         self._tasks[task] = job._consumer
-        task.add_done_callback(lambda _: self._tasks.pop(task).end_hook())
+        task.add_done_callback(lambda _: self._tasks.pop(task).hooks.note_ended())

@@ -4,6 +4,7 @@ import asyncio
 import math
 from collections.abc import Callable, Sequence
 from time import monotonic
+from typing import Any
 
 from .._common.contract import LEASE_MS_MIN, MESSAGES_PER_CALL_MAX
 from .._common.durations import to_ms
@@ -12,6 +13,7 @@ from .._errors import RrmqError
 from .._messages.codec import encode
 from .._messages.delivery import Delivery
 from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
+from .observer import Observer
 from .settler import expand_results
 from .slots import Slots
 
@@ -26,11 +28,9 @@ SETTINGS_REFRESH_SECONDS = 30
 EXTEND_SECONDS_MAX = 5
 # A message that has been lost this often may be crashing its workers.
 UNEXPLAINED_MAX = 2
-# A step function starts without asking the cluster while less than this fraction of the lease has passed.
-LEASE_TRUSTED = 0.75
 
 
-class Leases:
+class LeaseExtender:
     def __init__(
         self,
         transport: Transport,
@@ -38,12 +38,9 @@ class Leases:
         seconds: float,
         slots: Slots,
         on_lost: Callable[[Delivery, str], None],
-        get_kept_at: Callable[[], float],
+        observer: Observer[Any],
     ) -> None:
-        """If `seconds` is infinite, leases have the duration that the topic sets.
-
-        `get_kept_at` returns when another process last extended the leases, because this one was frozen.
-        """
+        """If `seconds` is infinite, leases have the duration that the topic sets."""
         if seconds < LEASE_MS_MIN / 1000:
             raise ValueError("lease must be at least 1 second.")
         self.seconds = seconds
@@ -57,20 +54,20 @@ class Leases:
         self._topic = topic
         self._slots = slots
         self._on_lost = on_lost
-        self._get_kept_at = get_kept_at
+        self._observer = observer
         self._known_at = -math.inf
         # After a job that had to be announced, the next start waits too, so that a crash spares that outcome.
         self._follows_announced = False
         self._extensions: set[asyncio.Task[bool]] = set()
         # Tells the leader how long a job may run, so that it does not report the job as stuck.
         self.timeout_preference: str = ""
+        self._longest_timeout = 0.0
 
-    def set_job_timeout(self, seconds: float) -> None:
-        self.timeout_preference = "" if seconds == math.inf else f"job-timeout={math.ceil(seconds * 1000)}"
-
-    def is_valid(self, delivery: Delivery) -> bool:
-        age = monotonic() - delivery.requested_at
-        return age < self.seconds * LEASE_TRUSTED and not delivery.is_extension_due
+    def note_job_timeout(self, seconds: float) -> None:
+        # The leader knows one limit for each worker, so it gets the longest one.
+        self._longest_timeout = max(self._longest_timeout, seconds)
+        limit = min(self._longest_timeout, self._observer.hard_timeout)
+        self.timeout_preference = "" if limit == math.inf else f"job-timeout={math.ceil(limit * 1000)}"
 
     def needs_announcement(self, delivery: Delivery) -> bool:
         must_wait = self._follows_announced and delivery.counts_unreported_crash
@@ -79,7 +76,7 @@ class Leases:
     def _needs_own_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
         is_stale = delivery.started_at - delivery.confirmed_at > self.seconds / 2
-        if delivery.awaits_turn or delivery.is_revocable or delivery.is_extension_due or is_stale:
+        if delivery.stage == "queued" or delivery.is_revocable or delivery.is_extension_due or is_stale:
             return True
         if delivery.counts_unreported_crash and not delivery.has_failed:
             # A unique job holds its ID beyond its TTL only if the cluster knows that it is running.
@@ -94,16 +91,16 @@ class Leases:
         if has_waited and self._extensions:
             # An extension that is in flight would mark the job as prefetched again.
             await asyncio.wait(self._extensions)
-        starting = [each for each in deliveries if not (has_waited and each.is_interrupted)]
+        starting = [each for each in deliveries if not (has_waited and each.interruption)]
         for each in starting:
-            each.is_announcing = True
+            each.stage = "announcing"
         has_failed = starting and not await self.extend(starting, self._transport.timeout)
         self._follows_announced = any(map(self._needs_own_announcement, starting))
         for each in starting:
             if has_failed:
                 each.interrupt()
-            # A slow cluster must not use up the job timeout before the handler has started.
-            each.started_at, each.is_announcing, each.is_announced = monotonic(), False, True
+            each.started_at = monotonic()
+            each.stage = "announced"
 
     async def refresh(self) -> None:
         """Fetches the topic's lease duration, unless a response has reported it recently."""
@@ -120,7 +117,7 @@ class Leases:
         if self.follows_topic and lease != self.seconds:
             self.seconds = lease
             with self._slots.lock:
-                for each in (*self.held, *self._slots.buffer):
+                for each in (*self.held, *self._slots.prefetched):
                     each.is_extension_due = True
 
     async def check_all(self, ticked: asyncio.Event) -> None:
@@ -131,7 +128,7 @@ class Leases:
             cutoff = monotonic() - CHECK_SECONDS
             with self._slots.lock:
                 calls = (each for each in self._slots.running if each.started_at <= cutoff)
-                due = [each for call in calls for each in call.jobs if not each.is_decided]
+                due = [each for call in calls for each in call.deliveries if not each.is_decided]
             try:
                 for start in range(0, len(due), MESSAGES_PER_CALL_MAX):
                     await self._check(
@@ -179,7 +176,7 @@ class Leases:
             due = [each for each in leased if each.confirmed_at <= cutoff or each.is_extension_due]
         requests = []
         for is_ahead in (False, True):
-            group = [each for each in due if (each.awaits_turn or each.is_spared) == is_ahead]
+            group = [each for each in due if (each.stage == "queued" or each.is_spared) == is_ahead]
             for start in range(0, len(group), MESSAGES_PER_CALL_MAX):
                 batch = group[start : start + MESSAGES_PER_CALL_MAX]
                 requests.append(asyncio.create_task(self.extend(batch, max(interval, 1), is_ahead=is_ahead)))
@@ -203,7 +200,7 @@ class Leases:
         except RrmqError:
             for each in deliveries:
                 # Another worker may have the job by now.
-                extended_at = max(each.confirmed_at, self._get_kept_at())
+                extended_at = max(each.confirmed_at, self._observer.get_kept_at())
                 if each in self.held and monotonic() - extended_at > self.seconds:
                     # A job that its batch handler has already failed must not be acked late.
                     each.interrupt(has_expired=not each.is_decided)
@@ -216,7 +213,7 @@ class Leases:
             if result["ok"]:
                 each.confirmed_at = max(each.confirmed_at, sent_at)
                 each.requested_at = max(each.requested_at, sent_at)
-                if result.get("paused") and (each.is_announcing or each.awaits_turn):
+                if result.get("paused") and each.stage in ("queued", "announcing"):
                     # The job has not started, so the worker releases it.
                     each.interrupt()
             elif not each.is_decided:

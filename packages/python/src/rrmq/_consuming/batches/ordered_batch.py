@@ -14,17 +14,25 @@ def _may_be_refused(settlement: Settlement) -> bool:
     delivery = settlement.delivery
     has_extras = bool(settlement.targets) or settlement.has_large_result or delivery.has_emitted
     # After an expiry, the cluster still accepts the later acks, but not a rejection.
-    return has_extras or delivery.is_interrupted or settlement.kind == "reject"
+    return has_extras or delivery.interruption is not None or settlement.kind == "reject"
 
 
-class OrderedOutcomes:
+class OrderedBatch:
     """The first job that will run again breaks the batch. Every later job is released without a failure.
 
     Callers must hold the consumer's lock.
     """
 
-    def __init__(self, jobs: Sequence[Delivery], send: Callable[[Settlement], None]) -> None:
+    def __init__(
+        self,
+        jobs: Sequence[Delivery],
+        orders: dict[Delivery, "OrderedBatch"],
+        send: Callable[[Settlement], None],
+    ) -> None:
+        """The jobs stay in `orders` until the last outcome has been sent."""
+        orders.update(dict.fromkeys(jobs, self))
         self.jobs = jobs
+        self._orders = orders
         self._send = send
         self._outcomes: dict[Delivery, Settlement] = {}
         self._sent: set[Delivery] = set()
@@ -35,14 +43,10 @@ class OrderedOutcomes:
         self._is_broken = False
         self._has_ended = False
 
-    @property
-    def is_done(self) -> bool:
-        return self._next == len(self.jobs)
-
     def list_behind_break(self) -> Sequence[Delivery]:
         for at, job in enumerate(self.jobs):
             outcome = self._outcomes.get(job)
-            if job.ended_as not in _FINAL and (outcome.kind not in _FINAL if outcome else job.is_interrupted):
+            if job.ended_as not in _FINAL and (outcome.kind not in _FINAL if outcome else job.interruption):
                 return self.jobs[at + 1 :]
         return ()
 
@@ -51,8 +55,8 @@ class OrderedOutcomes:
         spared = set(self.list_behind_break())
         return next((each for each in self.jobs if not (each.is_decided or each in spared)), None)
 
-    def put(self, settlement: Settlement) -> None:
-        settlement.delivery.is_decided = True
+    def hold(self, settlement: Settlement) -> None:
+        settlement.delivery.outcome = "held"
         self._outcomes[settlement.delivery] = settlement
         self._advance()
 
@@ -70,7 +74,7 @@ class OrderedOutcomes:
         self._advance()
 
     def _advance(self) -> None:
-        while self._awaited is None and not self.is_done:
+        while self._awaited is None and self._next < len(self.jobs):
             job = self.jobs[self._next]
             outcome = None if self._is_broken else self._outcomes.get(job)
             if job.ended_as in CANCELED_CODES:
@@ -87,3 +91,6 @@ class OrderedOutcomes:
             else:
                 return
             self._next += 1
+            if self._next == len(self.jobs):
+                for each in self.jobs:
+                    del self._orders[each]

@@ -1,0 +1,117 @@
+"""Enforces `job_timeout`, and frees the slots of handlers that ignore it."""
+
+import asyncio
+import math
+from itertools import chain
+
+from .._common.log import log
+from .handler_run import HandlerRun
+from .slots import Slots
+
+# The worker gives a handler that it has interrupted or unwound this long to run its `finally` blocks.
+UNWIND_SECONDS = 1.0
+# Each timed-out handler that never returns keeps a thread and its connections, so their number is limited.
+HUNG_MAX = 64
+# A shorter pause of the process is ordinary load, which counts toward every timeout.
+FREEZE_SECONDS_MIN = 0.25
+# A handler without a timeout may block the jobs of other workers for this long.
+BLOCK_SECONDS_MAX = 3600
+
+# The timeouts of the running workers, which share the GIL and may share an event loop.
+active_timeouts: set["JobTimeout"] = set()
+
+
+def _share_loop(one: HandlerRun, other: HandlerRun) -> bool:
+    first, second = one.task, other.task
+    return first is not None and second is not None and first.get_loop() is second.get_loop()
+
+
+class JobTimeout:
+    """Watches all runs of a consumer from the background loop, because a timer for each would cost more."""
+
+    def __init__(self, topic: str, slots: Slots[HandlerRun], kill_after: float | None) -> None:
+        self._topic = topic
+        self._slots = slots
+        self._kill_after = kill_after
+        self._is_supervised = kill_after is not None
+        self._is_clogged = False
+        self._checked_at = 0.0
+
+    def enforce(self, now: float) -> bool:
+        """Returns whether any slot has become free."""
+        slots, running = self._slots, self._list_running()
+        self._excuse_blocks(running, now)
+        for run in running:
+            if min(now, run.stalled_at) - run.started_at > run.limit.seconds:
+                run.time_out()
+        with slots.lock:
+            for run in (*slots.running, *slots.idle, *slots.hung) if self._is_supervised else ():
+                if run.kill_at is not None:
+                    run.report_withheld(now - min(self._kill_after or math.inf, UNWIND_SECONDS) / 2)
+        return self._replace_hung(now)
+
+    def _list_running(self) -> list[HandlerRun]:
+        with self._slots.lock:
+            return list(self._slots.running)
+
+    def _list_on_time(self, now: float) -> list[HandlerRun]:
+        """Returns the runs that may still block."""
+        # Excused time counts here, or two jobs would excuse each other forever.
+        limits = ((each, each.limit.seconds) for each in self._list_running() if not each.signal.interruption)
+        return [
+            each
+            for each, seconds in limits
+            if now - each.started_at + each.excused_seconds
+            <= (BLOCK_SECONDS_MAX if seconds == math.inf else seconds)
+        ]
+
+    def _excuse_blocks(self, running: list[HandlerRun], now: float) -> None:
+        """Stops the timeouts for the time in which another handler has held the GIL or their event loop."""
+        since, self._checked_at = self._checked_at, now
+        others = active_timeouts - {self}
+        has_ended_job = any(each._slots.left_at > since for each in others)
+        foreign: list[HandlerRun] | None = None
+        own: list[HandlerRun] = []
+        for run in running:
+            seconds, task = run.limit.seconds, run.task
+            elapsed = now - max(since, run.started_at)
+            was_frozen = elapsed >= FREEZE_SECONDS_MIN
+            is_held_up = task is not None and asyncio.current_task(task.get_loop()) not in (None, task)
+            if seconds == math.inf or run.signal.interruption or not (was_frozen or is_held_up):
+                continue
+            if foreign is None:
+                foreign = [job for each in others for job in each._list_on_time(now)]
+                own = self._list_on_time(now)
+            # The tasks of one worker can have different timeouts.
+            suspects = chain(foreign, (each for each in own if each.limit.seconds > seconds))
+            if was_frozen:
+                is_excused = has_ended_job or any(suspects)
+            else:
+                is_excused = any(_share_loop(run, each) for each in suspects)
+            if is_excused and elapsed > 0:
+                run.count_from(run.started_at + elapsed)
+                run.excused_seconds += elapsed
+
+    def _replace_hung(self, now: float) -> bool:
+        slots, cutoff = self._slots, now - UNWIND_SECONDS
+        with slots.lock:
+            overdue = [
+                each
+                for each in slots.running
+                if each.signal.interruption
+                and each.started_at + each.limit.seconds < cutoff
+                # A job that took over the slot would be killed together with the handler.
+                and not each.awaits_kill(cutoff)
+            ]
+            # The worker command kills the process once no handler has a slot.
+            replaced = overdue if self._is_supervised else overdue[: HUNG_MAX - len(slots.hung)]
+            for run in replaced:
+                run.give_up()
+        for run in () if self._is_supervised else replaced:
+            text = "The handler of job %s in %r has ignored its timeout, and keeps running without a slot."
+            log.warning(text, run.deliveries[0].id, self._topic)
+        was_clogged, self._is_clogged = self._is_clogged, len(overdue) > len(replaced)
+        if self._is_clogged and not was_clogged:
+            text = "%d timed-out handlers in %r are still running, so further ones keep their slots. %s"
+            log.error(text, HUNG_MAX, self._topic, "Restart the process, or use rrmq-worker on Unix.")
+        return bool(replaced)
