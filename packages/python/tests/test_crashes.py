@@ -20,7 +20,7 @@ from rrmq._command.ring import Ring
 from rrmq._consuming.lease_extender import LeaseExtender
 from rrmq._consuming.prefetch_buffer import PrefetchBuffer
 from rrmq._consuming.prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
-from rrmq._messages.delivery import Delivery, Origin
+from rrmq._messages.delivery import Delivery
 from rrmq._transport.transport import Transport
 
 
@@ -139,18 +139,23 @@ def test_the_start_after_a_required_report_is_reported_too(
     assert announced == ids[:count]
 
 
-def create_delivery(max_crashes: int, **fields: object) -> Delivery:
-    return Delivery(fields, None, None, False, 1, 0, 0, max_crashes, Origin(), max_crashes >= 3)
-
-
-def test_a_durable_job_becomes_a_suspect_although_its_steps_reset_its_crashes() -> None:
-    assert create_delivery(3, expiredLeaseExtender=2, crashes=1, hasSteps=True).is_suspect
-    assert not create_delivery(3, expiredLeaseExtender=2, crashes=1).is_suspect
-
-
-def test_a_job_whose_limit_was_lowered_to_one_gets_no_second_run() -> None:
-    assert not create_delivery(1, expiredLeaseExtender=1, crashes=1).is_at_risk
-    assert create_delivery(2, expiredLeaseExtender=1, crashes=1).is_at_risk
+@pytest.mark.parametrize(
+    ("risk", "max_crashes", "remaining"),
+    [
+        ("at-risk", None, None),
+        ("last-chance", None, None),
+        ("at-risk", 2, "at-risk"),
+        ("once", None, "once"),
+        ("suspect", None, "suspect"),
+    ],
+)
+def test_a_new_step_ends_only_a_crash_risk_that_comes_from_failures(
+    risk: str, max_crashes: int | None, remaining: str | None
+) -> None:
+    delivery = Delivery({"crashRisk": risk}, None, None, False, 2, 0, 0, max_crashes)
+    assert delivery.crash_risk == risk
+    delivery.is_reset = True
+    assert delivery.crash_risk == remaining
 
 
 def test_a_job_that_is_canceled_in_the_buffer_of_a_frozen_process_does_not_start(

@@ -20,6 +20,7 @@ from pkgutil import resolve_name
 from .._common.log import log
 from .._consuming.async_worker import AsyncWorker
 from .._consuming.consumer import Consumer
+from .._consuming.isolation import suspect_ids
 from .._consuming.job_timeout import UNWIND_SECONDS
 from .._consuming.observer import Observer, TimeLimit
 from .._consuming.shared_slots import SharedSlots
@@ -27,7 +28,7 @@ from .._consuming.shutdown import stop_all, wait_for_any
 from .._consuming.sync_worker import Worker
 from .._errors import RrmqError
 from .._handlers.settlements import Settlement
-from .._messages.delivery import Delivery, suspect_ids
+from .._messages.delivery import Delivery
 from .._messages.handler_call import HandlerCall
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now

@@ -4,10 +4,10 @@ import asyncio
 from dataclasses import dataclass
 from functools import cache
 from time import monotonic
-from typing import Literal, Protocol
+from typing import Protocol
 
 from .._messages.codec import TopicCodec
-from .._messages.delivery import Delivery
+from .._messages.delivery import CrashRisk, Delivery
 from .consumer_leases import ConsumerLeases
 
 # Suspects get the process to themselves for this long. Then jobs that can afford a failure run beside them.
@@ -17,16 +17,17 @@ WAIT_SECONDS_MAX = 3600
 # Polling keeps this rare state off the path of healthy jobs.
 REVIEW_SECONDS = 0.01
 
-# "once" is a job that must never run twice.
-Role = Literal["suspect", "at-risk", "once", "other"]
-
-# The roles that cannot run beside each role.
-RIVALS: dict[Role, set[Role]] = {
-    "suspect": {"suspect", "at-risk", "once", "other"},
+# The crash risks that cannot run beside each risk. "once" is a job that must never run twice.
+RIVALS: dict[CrashRisk, set[CrashRisk]] = {
+    "suspect": {"suspect", "at-risk", "once", "last-chance", None},
     "at-risk": {"suspect", "once"},
     "once": {"suspect", "at-risk"},
-    "other": {"suspect"},
+    "last-chance": {"suspect"},
+    None: {"suspect"},
 }
+
+# The jobs that were running in a frozen process when the worker command killed it.
+suspect_ids: set[str] = set()
 
 
 class Member(Protocol):
@@ -43,21 +44,17 @@ class _Turn:
     ended: asyncio.Event
 
 
-def _find_role(delivery: Delivery) -> Role:
-    if delivery.is_suspect:
-        return "suspect"
-    if delivery.is_at_risk:
-        return "at-risk"
-    return "once" if delivery.dies_of_crash and not delivery.has_failed else "other"
+def _find_role(delivery: Delivery) -> CrashRisk:
+    return "suspect" if suspect_ids and delivery.id in suspect_ids else delivery.crash_risk
 
 
 def _can_spare(delivery: Delivery) -> bool:
-    return delivery.dies_of_crash and delivery.has_failed and not (delivery.is_suspect or delivery.is_spared)
+    return _find_role(delivery) in ("at-risk", "last-chance") and not delivery.is_spared
 
 
 class Isolation:
-    """A job is a suspect after two lease expiries in a row, and then runs alone. A job that waits for its
-    turn still counts as prefetched, so a crash counts only for the suspect.
+    """The leader marks a job as a suspect after repeated lease expiries, and it then runs alone. A job that
+    waits for its turn still counts as prefetched, so a crash counts only for the suspect.
 
     One expiry is normal, so those jobs keep running concurrently, even if they cannot afford another crash.
     Such a job is at risk. While it shares the process, the jobs that a crash would kill are spared, which
@@ -80,14 +77,14 @@ class Isolation:
 
     def applies(self, delivery: Delivery) -> bool:
         if not self._is_active:
-            return delivery.is_suspect or delivery.is_at_risk
+            return _find_role(delivery) in ("suspect", "at-risk")
         return self._is_exposed or self._is_protected(delivery)
 
     async def wait_for_turn(self, member: Member, delivery: Delivery) -> None:
         """Returns when the job may start, or after interrupting it because its worker stops or pauses."""
         turn = _Turn(member, delivery, asyncio.Event())
         self._waiting.append(turn)
-        if self._suspected_at is None and delivery.is_suspect:
+        if self._suspected_at is None and _find_role(delivery) == "suspect":
             self._suspected_at, self._is_exclusive = monotonic(), True
         if not self._is_active:
             self._is_active = True
@@ -95,7 +92,7 @@ class Isolation:
         await turn.ended.wait()
 
     def _is_protected(self, delivery: Delivery) -> bool:
-        return self._is_exclusive or delivery.dies_of_crash or delivery.is_suspect
+        return self._is_exclusive or _find_role(delivery) is not None
 
     def _review(self) -> None:
         now = monotonic()
@@ -128,7 +125,7 @@ class Isolation:
         awaited = {topic for each in guarded for topic in each.awaited}
         present = {_find_role(each) for each in guarded}
         working = {_find_role(each) for each in guarded if not each.awaited}
-        ahead: set[Role] = set()
+        ahead: set[CrashRisk] = set()
         starting: list[_Turn] = []
         for turn in waiting:
             delivery, role = turn.delivery, _find_role(turn.delivery)
@@ -149,7 +146,7 @@ class Isolation:
         return starting
 
     def _spare(self, jobs: dict[Delivery, Member]) -> None:
-        has_risk = any(each.is_at_risk for each in jobs)
+        has_risk = any(each.crash_risk == "at-risk" for each in jobs)
         for delivery in filter(_can_spare, jobs) if has_risk and len(jobs) > 1 else ():
             delivery.is_spared = True
             task: asyncio.Task[object] = asyncio.create_task(jobs[delivery].leases.spare(delivery))

@@ -26,8 +26,6 @@ REFUSED_PAUSE_SECONDS = 60
 SETTINGS_REFRESH_SECONDS = 30
 # Without checks, only an extension detects a cancellation, so even a long lease is extended this often.
 EXTEND_SECONDS_MAX = 5
-# A message that has been lost this often may be crashing its workers.
-UNEXPLAINED_MAX = 2
 
 
 class LeaseExtender:
@@ -70,22 +68,14 @@ class LeaseExtender:
         self.timeout_preference = "" if limit == math.inf else f"job-timeout={math.ceil(limit * 1000)}"
 
     def needs_announcement(self, delivery: Delivery) -> bool:
-        must_wait = self._follows_announced and delivery.counts_unreported_crash
+        must_wait = self._follows_announced and delivery.max_crashes is not None
         return must_wait or self._needs_own_announcement(delivery)
 
     def _needs_own_announcement(self, delivery: Delivery) -> bool:
         """Returns whether a crash must be counted, or the lease may have ended in the buffer."""
         is_stale = delivery.started_at - delivery.confirmed_at > self.seconds / 2
-        if delivery.stage == "queued" or delivery.is_revocable or delivery.is_extension_due or is_stale:
-            return True
-        if delivery.counts_unreported_crash and not delivery.has_failed:
-            # A unique job holds its ID beyond its TTL only if the cluster knows that it is running.
-            return "dedupUntil" in delivery.fields and "expiresAt" in delivery.fields
-        return (
-            delivery.max_crashes is not None
-            or delivery.is_last_attempt
-            or delivery.fields.get("deliveries", 1) - delivery.attempt >= UNEXPLAINED_MAX
-        )
+        is_unsure = delivery.stage == "queued" or delivery.is_extension_due or is_stale
+        return is_unsure or "reportStart" in delivery.fields
 
     async def announce(self, deliveries: Sequence[Delivery], *, has_waited: bool) -> None:
         if has_waited and self._extensions:
