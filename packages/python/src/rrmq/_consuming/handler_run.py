@@ -1,17 +1,13 @@
 """One call of a handler, from the moment that its jobs leave the buffer until it has ended.
 
 A handler's return, a timeout, a stop and a suspension can race, so one object decides which of them counts.
-JavaScript has the same design in `handler-run.ts`. A run has these states:
+JavaScript has the same design in `handler-run.ts`. A run begins as `running`, or else as `queued`. Those two
+states and `announcing` have a slot, and can also lead to `hung`. Every state can lead to `ended`.
 
-    queued ─▶ announcing ◀─▶ running ◀─▶ idle
-
-It begins as `running`, or else as `queued`. These two and `announcing` have a slot, and can lead to `hung`.
-Every state can lead to `ended`, and most runs go there straight from `running`.
-
-- `queued`: The run waits for its turn, because a job may crash the process. See `Isolation`.
-- `announcing`: The run waits until the cluster knows that its jobs start.
-- `running`: The handler is working or about to start, and the job timeout counts.
-- `idle`: A durable handler waits without a slot. It keeps its thread or task, even if its job is suspended.
+- `queued`: The run waits for its turn, because a job may crash the process. See `Isolation`. -> `announcing`
+- `announcing`: The run waits until the cluster knows that its jobs start. -> `running`
+- `running`: The job timeout counts. -> `announcing` before the handler has started, `idle`
+- `idle`: A durable handler waits. It keeps its thread or task, even if its job is suspended. -> `running`
 - `hung`: The handler has ignored its timeout, and keeps running without a slot.
 - `ended`: The handler has ended, and every job has an outcome or waits for its place in an ordered batch.
 """
@@ -51,21 +47,22 @@ class HandlerRun(HandlerCall[Delivery]):
     order: OrderedBatch | None = None
     # From when the worker command may kill the process. It is set by a timeout or a cancellation.
     kill_at: float | None = None
-    # These three apply to `running`, and only the background loop changes them. The timeout does not count
-    # while a request waits for the cluster, nor did it count while other handlers blocked this one.
+    # The next three apply to `running`, and only the background loop changes them. The timeout stops while
+    # a request waits for the cluster, and skips the time for which other handlers have blocked this one.
     stalled_at = math.inf
     excused_seconds = 0.0
     _is_in_nested_wait = False
+    # When the run timed out, and the outcomes that then wait for `ended` under the worker command.
     _timed_out_at = math.inf
-    # The outcomes of the timed-out jobs, which wait for `ended` if the worker command can kill the handler.
     _withheld: Sequence[Settlement] = ()
+    # When the wait of a batch began. It never changes.
     _since = math.inf
 
     def __init__(self, parts: RunParts, deliveries: Sequence[Delivery], *, is_queued: bool) -> None:
         """Takes a slot, which must be free. The caller must hold the lock, and call `end` later."""
         self.deliveries = deliveries
         self.state: HandlerRunState = "queued" if is_queued else "running"
-        # The timeout counts from `started_at`. Only the handler changes `limit`.
+        # The background loop moves the start of the timeout, and the handler can change its limit.
         self.started_at = now = monotonic()
         self.limit = parts.job_timeout
         self.is_batch = parts.buffer.is_batched

@@ -13,10 +13,8 @@ D = TypeVar("D")
 class Signal:
     """Tells a handler to stop. Any thread may use it, without a lock. `interruption` has these states:
 
-        None ─▶ expired ─▶ final        None ─▶ final
-
-    - `None`: The handler may continue.
-    - `expired`: Only the lease has run out, and the handler has not noticed. Its ack is still sent.
+    - `None`: The handler may continue. -> `expired`, `final`
+    - `expired`: The lease has run out, but the handler has not noticed, so its ack is sent. -> `final`
     - `final`: The handler may have skipped some of its work, so its outcome is ignored.
     """
 
@@ -55,7 +53,7 @@ class HandlerCall(Generic[D]):
     """A call of a handler or a hook. Only `HandlerRun` has a slot, so it implements the methods."""
 
     started_at = 0.0
-    # The asyncio task that runs the call, and the functions that it is running in the default executor.
+    # The call's asyncio task, and its functions in the default executor. The task's loop sets both.
     task: asyncio.Task[Any] | None = None
     thread_calls: set[Future[Any]] | None = None
 

@@ -4,12 +4,12 @@ import asyncio
 import math
 from collections.abc import Container, Coroutine, Sequence
 from dataclasses import dataclass
-from itertools import islice, takewhile
+from itertools import islice
 from time import monotonic
 from typing import Any
 
 from ..._common.contract import MESSAGES_PER_CALL_MAX
-from ..._common.durations import parse_timestamp, to_ms
+from ..._common.durations import parse_timestamp
 from ..._errors import RrmqError
 from ..._messages.delivery import Delivery
 from ..._transport.transport import SILENCE_SECONDS, topic_path
@@ -318,57 +318,6 @@ class BatchCollector(PrefetchBuffer):
         keys = settings.get("keys") or {}
         limits = (settings, keys, *(keys.get("exceptions") or {}).values())
         self._may_have_rate = any(each.get("rate") for each in limits)
-
-
-class KeyBatches(BatchCollector):
-    """With `by_key`, the leader forms the batches and waits for their jobs. Each response is one batch."""
-
-    def __init__(self, parts: DispatchParts, limits: BatchLimits) -> None:
-        super().__init__(parts, limits)
-        self.receive_fields = {
-            "byKey": True,
-            **({"fillMs": to_ms(limits.max_wait)} if limits.max_wait else {}),
-        }
-
-    def count_wanted(self, requested: int = 0, *, may_prefetch: bool) -> int:
-        size = self._limits.max_size
-        return (
-            size
-            if self._slots.count_free() > len({each.origin for each in self._jobs}) + requested // size
-            else 0
-        )
-
-    def count_seconds_left(self) -> float:
-        return math.inf
-
-    def _count_useful_calls(self) -> int:
-        return self._slots.count_free()
-
-    def _list_ended(self, now: float) -> set[Delivery]:
-        """Includes the later jobs of a response, which must not overtake one that has ended."""
-        ended = super()._list_ended(now)
-        broken = set()
-        for delivery in self._jobs if ended else ():
-            if delivery in ended or delivery.origin in broken:
-                ended.add(delivery)
-                broken.add(delivery.origin)
-        return ended
-
-    def _list_first_response(self) -> list[Delivery]:
-        first = self._jobs[0].origin
-        return list(takewhile(lambda each: each.origin is first, self._jobs))
-
-    def _measure(self) -> tuple[int, float]:
-        jobs = self._list_first_response()
-        lone = (at for at, each in enumerate(jobs) if self._runs_alone(each))
-        return max(next(lone, len(jobs)), 1), -math.inf
-
-    def _remove_first(self, count: int) -> Sequence[Delivery]:
-        rest_count = len(self._list_first_response()) - count
-        batch = super()._remove_first(count)
-        for _ in range(rest_count):
-            self._discard(self._jobs.popleft())
-        return batch
 
 
 def _note_expiry(buffered: _Buffered, delivery: Delivery, lease: float) -> None:

@@ -20,7 +20,12 @@ def _may_be_refused(settlement: Settlement) -> bool:
 class OrderedBatch:
     """The first job that will run again breaks the batch. Every later job is released without a failure.
 
-    Callers must hold the consumer's lock.
+    A batch has these states. Callers must hold the consumer's lock.
+
+    - Sending: The next job's outcome is sent as soon as it exists. -> awaiting, broken, done
+    - Awaiting, with `_awaited`: The cluster must first confirm an outcome. -> sending, broken
+    - Broken, with `_is_broken`: The remaining jobs are released once the handler has ended. -> done
+    - Done: Every job's outcome has been sent.
     """
 
     def __init__(
