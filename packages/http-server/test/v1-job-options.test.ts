@@ -262,14 +262,13 @@ describe('the settings for failed jobs', () => {
   });
 
   it.each([
-    [{ maxCrashes: 3 }, {}, FEATURES.unreportedCrashes, true],
-    [{}, { maxCrashes: 3 }, FEATURES.unreportedCrashes, true],
-    [{}, {}, FEATURES.unreportedCrashes, undefined],
-    [{ maxCrashes: 3 }, {}, FEATURES.unreportedCrashes - 1, undefined],
+    [{ maxCrashes: 3 }, {}, true],
+    [{}, { maxCrashes: 3 }, true],
+    [{}, {}, undefined],
   ])(
-    'tell a worker whether an unreported crash counts, for the topic %j and the job %j at version %i',
-    async (settings, options, version, counts) => {
-      await using t = await JobCalls.start(settings, {}, version);
+    'tell a worker whether an unreported crash counts, for the topic %j and the job %j',
+    async (settings, options, counts) => {
+      await using t = await JobCalls.start(settings);
       await t.publish(options);
       const received = await t.ok('POST', `${ORDERS}/receive`, {}, { Prefer: 'fetch=ahead' });
       expect(received['countsUnreportedCrashes']).toBe(counts);
