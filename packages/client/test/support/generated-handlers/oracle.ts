@@ -131,20 +131,6 @@ const indexIn = ({ received }: Run, activity: Activity): number =>
 const calledIn = (run: Run, { calls }: Activity): number =>
   calls.find((call) => call.run === run)?.received ?? Infinity;
 
-/** Returns the `calls` that a run made after it had received the winner, and while the loser was still pending. */
-function listReactions(
-  run: Run,
-  [winner, loser]: readonly [Activity, Activity],
-  calls: readonly Activity[],
-): Activity[] {
-  const [won, lost] = [indexIn(run, winner), indexIn(run, loser)];
-  if (winner.within !== loser.within || calledIn(run, loser) > won) return [];
-  return calls.filter((each) => {
-    const called = calledIn(run, each);
-    return each.within === winner.within && won < called && called < Infinity && called <= lost;
-  });
-}
-
 export class Oracle {
   readonly runs: Run[] = [];
   readonly activities = new Map<string, Activity>();
