@@ -36,6 +36,22 @@ describe('a step', () => {
     expect(refusal).toMatchObject({ code: 'member-outdated' });
   });
 
+  it('shows the error that was thrown after it, which needs a newer cluster', async () => {
+    const listing = { ...TOTAL, started: true, thrownAfter: 'Error: no' };
+    await using t = await JobCalls.start();
+    const token = await leaseNew(t);
+    await t.record(token, [RUN]);
+    const first = await t.record(token, [listing]);
+    expect(JSON.stringify(first)).not.toContain('thrownAfter');
+    const listed = await listSteps(t);
+    expect(listed).toMatchObject({ steps: [{ phase: 'completed', thrownAfter: 'Error: no' }] });
+    await t.record(token, [listing]);
+    expect(await listSteps(t)).toEqual(listed);
+    await using older = await JobCalls.start({}, {}, FEATURES.thrownErrors - 1);
+    const refusal = await older.record(await leaseNew(older), [listing]);
+    expect(refusal).toMatchObject({ code: 'member-outdated' });
+  });
+
   it('shows that it is strict', async () => {
     await using t = await JobCalls.start();
     const body = { token: await leaseNew(t), steps: [{ ...RUN, after: 0 }] };

@@ -33,6 +33,7 @@ import { someSteps } from './support/some-steps.ts';
 import { someStrictSteps } from './support/some-strict-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { someTenantSteps } from './support/some-tenants.ts';
+import { someThrownErrors } from './support/some-thrown-errors.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
 import {
   RAISE,
@@ -198,6 +199,7 @@ describe('the machine', () => {
         withSmallBudget(someAcceptedChanges),
       ),
     ],
+    ['any history with thrown errors', someThrownErrors.map((steps) => [RAISE, ...steps])],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

@@ -21,6 +21,7 @@ import {
   SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
+  THROWN_AFTER_BYTES_MAX,
 } from '../schemas/limits.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
@@ -67,12 +68,15 @@ const BEHIND = 'the handler made this call while it had yet to repeat calls of a
 const GUARDED =
   'Lets a handler without this step ignore it (`added`), or says that the step is a placeholder for a call that the handler has skipped (`removed`).';
 
+const THROWN_AFTER =
+  'The error that the handler has thrown outside a step after it had made this call.';
+
 const CALL_RANK = `The rank of the last result that the handler had received at this call. Without \`rank\`, it is \`after\` times ${RANKS_PER_ORDER}.`;
 const RESULT_RANK = `The position at which the handler receives the result. By default, it is \`order\` times ${RANKS_PER_ORDER}.`;
 const rankValue = wholeNumber(0, COUNT_MAX * RANKS_PER_ORDER);
 
 /** The optional fields that every kind of step accepts. */
-const SHARED_FIELDS = ['after', 'within', 'behind', 'rank', 'guarded'];
+const SHARED_FIELDS = ['after', 'within', 'behind', 'rank', 'guarded', 'thrownAfter'];
 
 /** The other optional fields that each kind of step accepts. */
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
@@ -131,6 +135,10 @@ export const stepUpdateSchema = strictObject({
       ],
     }).exactOptional(),
     'Gives the step a new place among the calls and results of the handler. The step loses `optional`, and has `behind` only if this record has it.',
+  ],
+  thrownAfter: [
+    shortText(THROWN_AFTER_BYTES_MAX).exactOptional(),
+    `${THROWN_AFTER} It has at most ${THROWN_AFTER_BYTES_MAX} bytes, and replaces an earlier one.`,
   ],
   started: [
     onlyTrue,
@@ -303,6 +311,10 @@ export const jobStepSchema = object({
   error: [
     object(errorFields).exactOptional(),
     'The error that the worker recorded. Only the list of steps and `changes` include it.',
+  ],
+  thrownAfter: [
+    anyString.exactOptional(),
+    `${THROWN_AFTER} Only the list of steps and \`changes\` include it.`,
   ],
   caught: [onlyTrue, 'Present if the handler has continued after the error.'],
   result: [

@@ -229,6 +229,9 @@ export const RECORDED_STEPS_MAX = 250;
 /** Maximum size of the error of a durable step, as JSON. */
 export const STEP_ERROR_BYTES_MAX = 8192;
 
+/** Maximum size of the description of an error that a handler has thrown after a step. */
+export const THROWN_AFTER_BYTES_MAX = 512;
+
 /** Maximum number of jobs and flows that one request can wait for. */
 export const WAITS_PER_CALL_MAX = 1000;
 

@@ -245,3 +245,24 @@ export function flagged<Value>(fields: Fields<Value>): Layout<Value> {
     },
   };
 }
+
+/** Optional fields that were added to a record after its flag bytes had filled up. */
+export interface Additions<Value> extends Layout<Value> {
+  /** Returns whether any of the fields is set. If none is, the record omits all of their bytes. */
+  isUsedBy(value: Value): boolean;
+}
+
+/** Encodes up to 16 `optional` fields, of which at least one is set, as `| u16 flags | fields |`. */
+export function additions<Value>(fields: Fields<Value>): Additions<Value> {
+  const layout = struct(fields);
+  return {
+    isUsedBy: (value) => layout.flagsOf(value) !== 0,
+    write: (to, value) => layout.write(to.u16(layout.flagsOf(value)), value),
+    read(from) {
+      const flags = from.u16();
+      const value = layout.read(from, flags);
+      if (flags === 0 || layout.flagsOf(value) !== flags) from.fail();
+      return value;
+    },
+  };
+}

@@ -9,7 +9,7 @@ import { type Message, type MessageMeta, reservedIdOf } from '../message/message
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
-import { hasExtras } from '../state/jobs/durable-rows.ts';
+import { ROW_ADDITIONS, hasExtras } from '../state/jobs/durable-rows.ts';
 import { type StoredLeases, leaseEnd } from '../state/leases/leases.ts';
 import { isOrdered } from '../state/messages/dead-order.ts';
 import { type StoreMeta, snapshotMeta } from '../state/persistence/meta-record.ts';
@@ -458,6 +458,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.reservedUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      // All features of one version are equivalent here.
+      if (value?.durable && ROW_ADDITIONS.isUsedBy(value.durable)) return 'thrownErrors';
       if ((value?.durable?.strict ?? value?.durable?.guarded) !== undefined) return 'strictSteps';
       if (value?.durable?.closedAfter !== undefined) return 'closedWaits';
       if (value?.durable?.rank !== undefined) return 'stepRanks';

@@ -193,6 +193,8 @@ export interface DurableStep {
   readonly guarded?: StepGuard;
   /** The latest place that a worker has given the step. */
   readonly rank?: StepRank;
+  /** The latest error that the handler has thrown outside a step after it had made this call. */
+  readonly thrownAfter?: string;
   /** The latest difference that a worker has reported. */
   readonly difference?: StepDifference;
   /** The `Flow.generation` at which the step was first recorded. */

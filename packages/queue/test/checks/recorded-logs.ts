@@ -229,6 +229,7 @@ function hashFlows(hash: RunningHash, machine: QueueMachine): void {
       if (hasUsage) hashText(hash, `${behind} ${difference} ${generation} ${usagePercent}`);
       const { rank } = step.durable;
       if (rank !== undefined) hashText(hash, `${rank.call} ${rank.result}`);
+      if (step.durable.thrownAfter !== undefined) hashText(hash, step.durable.thrownAfter);
       if (step.durable.closed) hashText(hash, 'closed');
     }
   }

@@ -125,6 +125,10 @@ export function recordSteps(
     if (behind) durable.behind = true;
     else delete durable.behind;
   }
+  for (const { thrownAfter, ...key } of steps) {
+    const { durable } = findStep(job, key) ?? {};
+    if (thrownAfter !== undefined && durable !== undefined) durable.thrownAfter = thrownAfter;
+  }
   for (const { after, ...key } of command.required ?? []) {
     const { durable } = findStep(job, key) ?? {};
     if (durable?.kind !== key.kind || !durable.optional) continue;

@@ -28,6 +28,7 @@ function sizeOfStep(step: ModelStep): number {
   return (
     overhead +
     children +
+    sizeOfAll([durable?.thrownAfter]) +
     sizeOfAll([name, reason, kept, result, durable?.error, ...spares, ...reasons])
   );
 }

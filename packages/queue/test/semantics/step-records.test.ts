@@ -130,6 +130,23 @@ describeRules('a step', (start) => {
     expect([second?.rank, second?.behind]).toEqual([{ call: 10_001 }, true]);
   });
 
+  it('keeps the latest error that was thrown after it, and otherwise stays the same', async () => {
+    const t = await leased();
+    t.record('job', [step('a'), WAIT]);
+    const before = [durableOf(t, 1), durableOf(t, 2)];
+    for (const thrownAfter of ['first', 'second'])
+      t.record('job', [
+        { kind: 'run', name: 'a', started: true, thrownAfter },
+        { ...WAIT, thrownAfter },
+      ]);
+    for (const [at, earlier] of before.entries())
+      expect({ ...durableOf(t, at + 1), revision: 0 }).toEqual({
+        ...earlier,
+        thrownAfter: 'second',
+        revision: 0,
+      });
+  });
+
   it('loses the rank of its result when it gets another outcome', async () => {
     const t = await leased();
     t.record('job', [{ ...failed('run', 'a', false), rank: { call: 1, result: 2 } }]);

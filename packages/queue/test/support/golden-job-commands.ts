@@ -673,6 +673,15 @@ const version27: Row[] = [
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
 const version28: Row[] = [
   [
+    'record-steps with a thrown error',
+    `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 00 00 04 00 0100 02000000 6e6f`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'run', started: true, thrownAfter: 'no' }],
+    },
+  ],
+  [
     'accept-changes',
     '01 34 0000 01000000 74 0200000000000000 01000000 00 0300000000000000 01000000 61 02000000 7b7d',
     {

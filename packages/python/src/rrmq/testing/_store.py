@@ -68,8 +68,10 @@ class StepStore:
             if "rank" in update:
                 step.pop("optional", None)
                 self._change(step, rank=update["rank"])
-                if "after" not in update:
-                    continue
+            if "thrownAfter" in update and update["thrownAfter"] != step.get("thrownAfter"):
+                self._change(step, thrownAfter=update["thrownAfter"])
+            if update.keys() & {"rank", "thrownAfter"} and "after" not in update:
+                continue
             for name in update.keys() & {"after", "within", "queue", "guarded"}:
                 step.setdefault(name, update[name])
             if "children" in update:

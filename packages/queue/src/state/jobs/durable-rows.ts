@@ -5,6 +5,7 @@ import {
   U32,
   U64,
   U64_OR_NONE,
+  additions,
   flagged,
   listOf,
   maybe,
@@ -23,6 +24,7 @@ import {
   SPARE_SIGNALS_MAX,
   STEP_ATTEMPTS_MAX,
   STEP_ERROR_BYTES_MAX,
+  THROWN_AFTER_BYTES_MAX,
 } from '../../limits.ts';
 import { JOB_ID, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
@@ -53,6 +55,7 @@ export interface DurableRow extends Omit<DurableStep, 'phase' | 'closed'> {
 }
 
 export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
+export const THROWN_AFTER = textWithin(1, THROWN_AFTER_BYTES_MAX);
 export const STEP_RANK = flagged<StepRank>({ call: U64, result: optional(1, U64) });
 export const SPARES = listOf(u32Within(1, SPARE_SIGNALS_MAX), RESULT);
 
@@ -138,21 +141,26 @@ export const hasExtras = ({
     guarded) !== undefined;
 
 /** The fields whose flags do not fit in those of `DETAILS`. */
-const EXTRAS = where(
-  flagged<Extras>({
-    behind: optional(1, oneOf([true])),
-    difference: optional(2, oneOf(STEP_DIFFERENCES)),
-    generation: optional(4, u64From(1)),
-    usagePercent: optional(8, u32Within(1, 100)),
-    rank: optional(16, STEP_RANK),
-    closedAfter: optional(32, U64),
-    strict: optional(64, oneOf([true])),
-    guarded: optional(128, oneOf(STEP_GUARDS)),
-  }),
-  hasExtras,
-);
+const EXTRAS = flagged<Extras>({
+  behind: optional(1, oneOf([true])),
+  difference: optional(2, oneOf(STEP_DIFFERENCES)),
+  generation: optional(4, u64From(1)),
+  usagePercent: optional(8, u32Within(1, 100)),
+  rank: optional(16, STEP_RANK),
+  closedAfter: optional(32, U64),
+  strict: optional(64, oneOf([true])),
+  guarded: optional(128, oneOf(STEP_GUARDS)),
+});
+const USED_EXTRAS = where(EXTRAS, hasExtras);
 
-const DETAILS = flagged<Omit<DurableRow, keyof Basics | keyof Extras>>({
+type RowAdditions = Pick<DurableRow, 'thrownAfter'>;
+
+/** The fields of cluster version 28 and later. A new field takes the next flag. */
+export const ROW_ADDITIONS = additions<RowAdditions>({
+  thrownAfter: optional(1, THROWN_AFTER),
+});
+
+const DETAILS = flagged<Omit<DurableRow, keyof Basics | keyof Extras | keyof RowAdditions>>({
   phase: oneOf([...STEP_PHASES, 'forgotten']),
   revision: u64From(1),
   firstRevision: optional(1, u64From(1)),
@@ -165,17 +173,24 @@ const DETAILS = flagged<Omit<DurableRow, keyof Basics | keyof Extras>>({
   hasSpares: optional(128, oneOf([true])),
 });
 
-const FORM = oneOf(['uncaught', 'caught', 'detailed', 'extended']);
+const FORM = oneOf(['uncaught', 'caught', 'detailed', 'extended', 'with-additions']);
 
 /**
- * Encoded as `| BASICS | u8 FORM | [DETAILS] | [EXTRAS] |`. A step without a revision keeps the form that nodes without
- * `stepProtocol` can read. Decoding such a step gives `pending` unless it is caught, and `STEP_ROW` derives its phase.
+ * Encoded as `| BASICS | u8 FORM | [DETAILS] | [EXTRAS] | [ROW_ADDITIONS] |`. A step without a
+ * revision keeps the form that nodes without `stepProtocol` can read. Decoding such a step gives
+ * `pending` unless it is caught, and `STEP_ROW` derives its phase.
  */
 export const DURABLE_ROW: Layout<DurableRow> = {
   write(to, row) {
     BASICS.write(to, row);
     if (row.revision === undefined)
       return FORM.write(to, row.phase === 'caught' ? 'caught' : 'uncaught');
+    if (ROW_ADDITIONS.isUsedBy(row)) {
+      FORM.write(to, 'with-additions');
+      DETAILS.write(to, row);
+      EXTRAS.write(to, row);
+      return ROW_ADDITIONS.write(to, row);
+    }
     const isExtended = hasExtras(row);
     FORM.write(to, isExtended ? 'extended' : 'detailed');
     DETAILS.write(to, row);
@@ -184,7 +199,10 @@ export const DURABLE_ROW: Layout<DurableRow> = {
   read(from) {
     const [basics, form] = [BASICS.read(from), FORM.read(from)];
     if (form === 'detailed') return Object.assign(basics, DETAILS.read(from));
-    if (form === 'extended') return Object.assign(basics, DETAILS.read(from), EXTRAS.read(from));
+    if (form === 'extended')
+      return Object.assign(basics, DETAILS.read(from), USED_EXTRAS.read(from));
+    if (form === 'with-additions')
+      return Object.assign(basics, DETAILS.read(from), EXTRAS.read(from), ROW_ADDITIONS.read(from));
     return Object.assign(basics, { phase: form === 'caught' ? form : 'pending' } as const);
   },
 };

@@ -132,6 +132,7 @@ export function sizeOfStep(position: number, step: SizedStep): number {
   const { name, reason, durable, settledAs } = step;
   if (durable?.phase === 'forgotten') return STEP_OVERHEAD_BYTES;
   let bytes = textBytes(name) + textBytes(reason) + textBytes(durable?.error);
+  if (durable?.thrownAfter !== undefined) bytes += textBytes(durable.thrownAfter);
   if (settledAs !== undefined) bytes += textBytes(settledAs.reason);
   for (const attempt of durable?.attempts ?? []) bytes += textBytes(attempt.reason);
   return bytes + STEP_OVERHEAD_BYTES + (position === 0 ? FLOW_OVERHEAD_BYTES : 0);
