@@ -11,6 +11,11 @@ export interface RelationsView {
   readonly isSettled: boolean;
   /** Returns whether a topic has ever held a flow step or a durable job. */
   hasSteps(topic: string): boolean;
+  /**
+   * Returns whether the job that owns `flow` has changed topics, and the handler of its current
+   * topic has recorded none of its calls. `publishedAt` is that of the job's current message.
+   */
+  hasStepsElsewhere(flow: number, topic: string, publishedAt: number): boolean;
   /** Returns `undefined` after the last step of a flow. */
   step(id: StepId): RelatedStep | undefined;
 }

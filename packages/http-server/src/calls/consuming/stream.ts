@@ -10,7 +10,7 @@ import { leadershipMoved } from '../../request/leader-errors.ts';
 import { withTopic } from '../../request/proposals.ts';
 import { EventStream, encodeEvent } from '../../wire/event-stream.ts';
 import { receiveError } from './receive.ts';
-import { findJobsWithSteps } from './step-hints.ts';
+import { findJobsWithSteps, stepHintText } from './step-hints.ts';
 
 const nothingSettled = ({ topic, credit }: StreamRequest): ErrorReply =>
   new ErrorReply(
@@ -62,8 +62,8 @@ class MessageFeed implements StreamSink {
     const { topic, leaseMs } = this.#request;
     const withSteps = findJobsWithSteps(queue, topic, topicNumber, deliveries);
     const events = deliveries.map((delivery) => {
-      const hasSteps = withSteps?.has(delivery.message.sequence) === true;
-      const json = new JsonText(queue).addDelivery(topicNumber, delivery, hasSteps).finish();
+      const steps = stepHintText(withSteps?.get(delivery.message.sequence));
+      const json = new JsonText(queue).addDelivery(topicNumber, delivery, steps).finish();
       return encodeEvent('message', json);
     });
     const text = Buffer.concat(events);

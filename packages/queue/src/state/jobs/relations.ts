@@ -1,6 +1,7 @@
 import { isChildPosition } from '../../message/child-positions.ts';
 import type { RelatedStep, RelationsView } from '../../views/relations-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
+import { hasStepsElsewhere } from './calling-topics.ts';
 import { findNextPosition, hasOpenChildren, isChildOfDeadCall } from './children.ts';
 import { hasMessage, isDeadChild, isOpenStep } from './flow-rows.ts';
 import type { Read } from './flows-view.ts';
@@ -11,6 +12,8 @@ export const createRelationsView = (state: QueueState, read: Read): RelationsVie
     return read(() => (state.flows.firstTask?.at ?? Infinity) > state.at);
   },
   hasSteps: (topic) => state.topics.get(topic)?.jobs?.hasSteps === true,
+  hasStepsElsewhere: (flow, topic, publishedAt) =>
+    read(() => hasStepsElsewhere(state.flows, flow, { topic, publishedAt })),
   step: (id) => read(() => describeStep(state, id)),
 });
 

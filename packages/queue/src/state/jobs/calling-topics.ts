@@ -1,0 +1,41 @@
+// Tells whether the handler of a topic has recorded any call of a job that has changed topics.
+import { CONFLICT_STEP_PREFIX } from '../../views/failure-view.ts';
+import type { JobHome, StepRow } from './flow-rows.ts';
+import type { Flows } from './flows.ts';
+import { translateTopic } from './home-topic.ts';
+
+/** The current message of a job. */
+export interface JobStay {
+  readonly topic: string;
+  /** When the message was published, redriven or moved. */
+  readonly publishedAt: number;
+}
+
+/** Implements `RelationsView.hasStepsElsewhere` for the job that owns a flow. */
+export function hasStepsElsewhere(flows: Flows, flow: number, stay: JobStay): boolean {
+  const { home, size = 0 } = flows.find(flow) ?? {};
+  if (home === undefined) return false;
+  // The latest steps are the likeliest to belong to the current topic.
+  for (let position = size - 1; position > 0; position -= 1) {
+    const step = flows.step({ flow, position });
+    if (step !== undefined && isHandlerCall(step) && wasCalledIn(step, home, stay)) return false;
+  }
+  return true;
+}
+
+/** Leaves out the signals that no handler has asked for, and the steps that record conflicts. */
+function isHandlerCall({ name, durable }: StepRow): boolean {
+  if (durable === undefined || durable.phase === 'kept' || durable.phase === 'forgotten')
+    return false;
+  if (durable.kind === 'signal') return durable.recordedIn !== undefined;
+  return !name.startsWith(CONFLICT_STEP_PREFIX);
+}
+
+function wasCalledIn({ topic, durable }: StepRow, home: JobHome, stay: JobStay): boolean {
+  const { kind, startedAt = 0, recordedIn = home.storedAs } = durable ?? {};
+  if (translateTopic(home, recordedIn) !== stay.topic) return false;
+  // All homes of a job share one `recordedIn`, but a dead-letter topic has its own.
+  if (stay.topic !== home.topic || startedAt > stay.publishedAt) return true;
+  // The row of a child has the child's topic, instead of that of the handler.
+  return (kind === 'call' ? home.storedAs : topic) === stay.topic;
+}
