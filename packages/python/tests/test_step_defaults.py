@@ -111,14 +111,31 @@ def test_a_step_obeys_its_task_and_an_eager_call_raises_its_error_at_once(
     assert calls[0].outcome and calls[0].outcome.failures == 1
 
 
-def test_a_policy_replaces_the_retry_on_of_its_task(offline: rrmq.Topic) -> None:
-    @offline.task(name="fulfill", retry_on=ConnectionError)
+@pytest.mark.parametrize("is_default", [False, True])
+@pytest.mark.parametrize(
+    ("policy", "error", "tries"),
+    [
+        (rrmq.StepPolicy(), ValueError(), 1),
+        (rrmq.StepPolicy(), ConnectionError(), 5),
+        (rrmq.StepPolicy(timeout=60), ValueError(), 1),
+        (rrmq.StepPolicy(timeout=60), ConnectionError(), 5),
+        (rrmq.StepPolicy(max_failures=2), ValueError(), 2),
+        (rrmq.StepPolicy(backoff_initial=0), ValueError(), 3),
+        (rrmq.StepPolicy(backoff_max=5), ValueError(), 3),
+        (rrmq.StepPolicy(backoff_jitter=0), ConnectionError(), 3),
+    ],
+)
+def test_only_attempts_or_a_backoff_replace_the_retries_of_a_task(
+    offline: rrmq.Topic, policy: rrmq.StepPolicy, error: Exception, tries: int, is_default: bool
+) -> None:
+    @offline.task(name="fulfill", retry_on=ConnectionError, max_failures=5)
     def fulfill() -> None:
-        fulfill.job.with_policy(rrmq.StepPolicy()).step("ship", fail, ValueError())
+        steps = fulfill.job if is_default else fulfill.job.with_policy(policy)
+        steps.step_with_context("ship", lambda _: fail(error))
 
-    with eager(propagate=False) as calls:
+    with eager(propagate=False, step_policy=policy if is_default else None) as calls:
         fulfill.enqueue()
-    assert calls[0].outcome and len(calls[0].outcome.steps["ship"].errors) == 3
+    assert calls[0].outcome and len(calls[0].outcome.steps["ship"].errors) == tries
 
 
 def test_each_failed_try_is_logged(caplog: pytest.LogCaptureFixture) -> None:

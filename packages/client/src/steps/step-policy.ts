@@ -5,22 +5,22 @@ import { TIMER_MS_MAX, wholeNumber } from '../common/options.ts';
 import { classNameOf, retryDelayOf } from '../handlers/handler-errors.ts';
 import type { StepPolicy } from './step-types.ts';
 
-/** A validated `StepPolicy` with its defaults. */
-export interface Policy {
+/** The attempts and the backoff of a step. */
+export interface Retries {
   readonly maxFailures: number;
   readonly initialMs: number;
   readonly maxMs: number | undefined;
   readonly jitter: number;
+}
+
+/** A validated `StepPolicy`. */
+export interface Policy {
+  /** Not set if the step takes the attempts and the backoff of its job. */
+  readonly retries: Retries | undefined;
   readonly timeoutMs: number | undefined;
 }
 
-const DEFAULTS: Policy = {
-  maxFailures: 3,
-  initialMs: 1000,
-  maxMs: undefined,
-  jitter: 0,
-  timeoutMs: undefined,
-};
+const DEFAULTS: Retries = { maxFailures: 3, initialMs: 1000, maxMs: undefined, jitter: 0 };
 
 /** The default for `maxMs`, which is the same as a topic's. */
 const MAX_MS = 60_000;
@@ -32,19 +32,24 @@ const DOUBLINGS_MAX = 64;
  * Validates the policy that was passed to `method`, and takes its missing fields from `base`.
  * @throws {RangeError} if a value is out of range.
  */
-export function parsePolicy(method: string, given: StepPolicy, base = DEFAULTS): Policy {
+export function parsePolicy(method: string, given: StepPolicy, base?: Policy): Policy {
   checkOptions(method, given, OPTIONS.stepPolicy);
-  const { maxFailures, backoff = {}, timeoutMs = base.timeoutMs } = given;
+  const { maxFailures, backoff = {}, timeoutMs = base?.timeoutMs } = given;
   checkOptions(`The backoff of ${method}`, backoff, OPTIONS.stepBackoff);
+  if (timeoutMs !== undefined) wholeNumber('timeoutMs', timeoutMs, TIMER_MS_MAX);
+  const setsRetries = [maxFailures, ...Object.values(backoff)].some((each) => each !== undefined);
+  return { retries: setsRetries ? parseRetries(given, base?.retries) : base?.retries, timeoutMs };
+}
+
+function parseRetries({ maxFailures, backoff = {} }: StepPolicy, base = DEFAULTS): Retries {
   const { initialMs = base.initialMs, maxMs = base.maxMs, jitter = base.jitter } = backoff;
   const limit = maxFailures === null ? Infinity : (maxFailures ?? base.maxFailures);
   if (limit !== Infinity) wholeNumber('maxFailures', limit, FAILURES_MAX);
   wholeNumber('backoff.initialMs', initialMs, DELAY_MS_MAX, 0);
   if (maxMs !== undefined) wholeNumber('backoff.maxMs', maxMs, DELAY_MS_MAX, 0);
-  if (timeoutMs !== undefined) wholeNumber('timeoutMs', timeoutMs, TIMER_MS_MAX);
   if (typeof jitter !== 'number' || !(jitter >= 0 && jitter <= 1))
     throw new RangeError(`backoff.jitter must be a number from 0 to 1, but it is ${jitter}.`);
-  return { maxFailures: limit, initialMs, maxMs, jitter, timeoutMs };
+  return { maxFailures: limit, initialMs, maxMs, jitter };
 }
 
 /** The retry settings of a topic, or those that a message overrides. */
@@ -56,22 +61,22 @@ interface RetrySettings {
 /** The default `maxFailures` of a topic. */
 const JOB_FAILURES = 10;
 
-/** Returns the policy that retries a step as the cluster would retry its job. */
-export function inheritPolicy(own: RetrySettings, topic: RetrySettings): Policy {
+/** Returns the limits with which the cluster would retry the job. */
+export function inheritRetries(own: RetrySettings, topic: RetrySettings): Retries {
   const { maxFailures: topicLimit = JOB_FAILURES } = topic;
   const { maxFailures = topicLimit } = own;
   const { initialMs: usualMs = DEFAULTS.initialMs, maxMs: capMs = MAX_MS } = topic.backoff ?? {};
   const { initialMs = usualMs, jitter = topic.backoff?.jitter ?? 0 } = own.backoff ?? {};
   const liftsCap = (own.backoff?.initialMs ?? -1) >= capMs;
   const maxMs = own.backoff?.maxMs ?? (liftsCap ? DELAY_MS_MAX : capMs);
-  return { maxFailures: maxFailures ?? Infinity, initialMs, maxMs, jitter, timeoutMs: undefined };
+  return { maxFailures: maxFailures ?? Infinity, initialMs, maxMs, jitter };
 }
 
 /** Returns the delay before the next attempt, or `undefined` if the failure of attempt number `attempt` is final. */
-export function planRetry(policy: Policy, attempt: number, thrown: unknown): number | undefined {
-  const { maxFailures, initialMs, jitter } = policy;
+export function planRetry(retries: Retries, attempt: number, thrown: unknown): number | undefined {
+  const { maxFailures, initialMs, jitter } = retries;
   // A delay that starts at the default cap would never double. Importing `inheritBackoffCap` would enlarge the web build.
-  const { maxMs = initialMs < MAX_MS ? MAX_MS : DELAY_MS_MAX } = policy;
+  const { maxMs = initialMs < MAX_MS ? MAX_MS : DELAY_MS_MAX } = retries;
   if (attempt >= maxFailures || classNameOf(thrown) === 'Reject') return undefined;
   const delayMs = Math.min(initialMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), maxMs);
   return retryDelayOf(thrown) ?? Math.round(delayMs * (1 - jitter * Math.random()));

@@ -45,7 +45,11 @@ export interface WaitForSignalOptions<Payload = unknown> {
   readonly schema?: StandardSchema<unknown, Payload> | undefined;
 }
 
-/** Replaces the attempts and the backoff that a step takes from its job. Each failed attempt goes to `onError`. */
+/**
+ * The retries and the timeout of a step. A policy that sets neither `maxFailures` nor `backoff` takes
+ * both from the consumer's `stepPolicy`, or else from the job. The defaults below apply if it sets
+ * only some of them. Each failed attempt goes to `onError`.
+ */
 export interface StepPolicy {
   /** Number of failed attempts after which the error is final (1 to 1,000), or `null` for no limit. Default: 3. */
   readonly maxFailures?: number | null | undefined;

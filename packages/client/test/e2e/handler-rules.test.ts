@@ -32,7 +32,7 @@ const RULES = {
   8: 'A job whose calls differ from its steps waits, unless a guard explains that, or an operator or `strictSteps: false` accepts it. Only a dead-letter topic has its own names.',
   9: 'Progress and output are not repeated while a handler passes through recorded steps.',
   10: 'A step is retried before the handler sees its error, which is final.',
-  11: 'A step without a policy takes the attempts and the backoff of its job. Cleanup is not progress.',
+  11: 'A step takes the attempts and the backoff of its job, unless its policy sets one of them. Cleanup is not progress.',
   12: 'One redrive resumes a parent and all the children that it died of.',
   13: '`catch` sees only the errors of the step itself. Misuse ends the run, and a refused result is kept.',
   14: 'A step function starts only if its result can be recorded.',

@@ -3,7 +3,7 @@
 import dataclasses
 import random
 from dataclasses import dataclass
-from typing import Literal, NamedTuple
+from typing import Literal, NamedTuple, TypeGuard
 
 from .._common.durations import Duration, inherit_backoff_cap, to_ms
 from .._errors import RetryLater
@@ -19,9 +19,10 @@ DOUBLINGS_MAX = 40
 
 @dataclass(frozen=True, kw_only=True)
 class StepPolicy:
-    """Replaces the retries that a step takes from its job, including the limits of a task's `retry_on`.
+    """The retries and the timeout of a step. `None` selects the value in the worker's `step_policy`.
 
-    `None` selects the value in the worker's `step_policy`, or else the default.
+    If neither policy sets `max_failures` or a backoff, the step takes both from its job, and obeys a task's
+    `retry_on`. Otherwise, it retries every exception, and the defaults below apply.
     """
 
     max_failures: int | Literal["unlimited"] | None = None
@@ -66,6 +67,14 @@ def merge_policies(default: StepPolicy | None, own: StepPolicy | None) -> StepPo
     return dataclasses.replace(default, **given)
 
 
+def sets_retries(policy: StepPolicy | None) -> TypeGuard[StepPolicy]:
+    """Returns whether a policy replaces the attempts and the backoff that a step takes from its job."""
+    if policy is None:
+        return False
+    fields = (policy.max_failures, policy.backoff_initial, policy.backoff_max, policy.backoff_jitter)
+    return any(each is not None for each in fields)
+
+
 class Retries(NamedTuple):
     """The limits of a step's own policy, or else those of its job."""
 
@@ -89,7 +98,7 @@ class Retries(NamedTuple):
 
 
 def resolve_retries(policy: StepPolicy | None, delivery: Delivery) -> Retries:
-    if policy is None:
+    if not sets_retries(policy):
         return _inherit_retries(delivery)
     limit = policy.max_failures or FAILURES_DEFAULT
     initial_ms = BACKOFF_INITIAL_MS if policy.backoff_initial is None else to_ms(policy.backoff_initial)
