@@ -10,11 +10,13 @@ from .._handlers.returned import require_finished
 from .._messages.delivery import Delivery
 from .._platform.loop import block_on
 from .._platform.threads import SimpleQueue
-from .caller import Caller, Suspended, Work
+from .caller import Caller, Inbox, Suspended, Work
 from .calls import Call, Finished, Reply, Split, Start
 from .children import Children
 from .host import StepHost
+from .journal import Kind
 from .policy import StepPolicy
+from .transactions import describe_refusal, find_transaction
 
 # The time that a handler's threads get to react to a result. It is twice Python's switch interval.
 PAUSE_SECONDS = 0.01
@@ -102,6 +104,12 @@ class ThreadCaller(Caller):
     def close(self, error: BaseException | None) -> BaseException | None:
         """Ends the run, and returns the error that decides the job."""
         return block_on(self._run.close(error, is_unwinding=isinstance(error, Suspended)))
+
+    def _create(self, kind: Kind, name: str, inbox: Inbox) -> Call:
+        call = super()._create(kind, name, inbox)
+        if alias := find_transaction(self._run.delivery):
+            self._note_misuse(call, describe_refusal(name, alias))
+        return call
 
     def _may_delegate(self) -> bool:
         # Beside a function in a pool, the other threads of that pool run the handler's own code.

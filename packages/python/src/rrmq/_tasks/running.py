@@ -18,6 +18,7 @@ from .._consuming.sync_worker import Job
 from .._errors import Reject, RrmqError, Snooze
 from .._messages.delivery import Delivery
 from .._messages.handler_call import Signal
+from .._steps.transactions import find_transaction
 from .._transport.transport import is_temporary
 from .loops import post
 from .mismatches import find_mismatch
@@ -109,6 +110,7 @@ def call_async(
 ) -> object:
     """Runs an async task for a thread's job. `run_on_loop` must block until its function has returned."""
     delivery = job._delivery
+    delivery.thread_transaction = find_transaction(delivery)
     # A traceback refers to these frames, so they hand the outcome on without keeping it.
     values: list[object] = []
     errors: list[BaseException] = []

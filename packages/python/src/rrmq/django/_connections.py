@@ -11,9 +11,7 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.transaction import TransactionManagementError
 
 from .._messages.delivery import current_call
-
-# These are libpq's PQTRANS_INTRANS and PQTRANS_INERROR.
-_POSTGRESQL_IN_TRANSACTION = (2, 3)
+from .._steps.transactions import is_in_transaction
 
 
 def manage_connections(_job: object, call_next: Callable[[], object]) -> object:
@@ -85,7 +83,7 @@ def _clean_up(borrowed: set[str], *, may_persist: bool) -> list[str]:
             continue
         # A failure to close a connection must not repeat a job whose work is committed.
         with suppress(Error):
-            if _is_in_transaction(connection):
+            if is_in_transaction(connection):
                 unfinished.append(connection.alias)
                 # A closed wrapper would still consider itself inside its atomic block.
                 del connections[connection.alias]
@@ -96,17 +94,6 @@ def _clean_up(borrowed: set[str], *, may_persist: bool) -> list[str]:
                 connection.close()
     close_caches()
     return unfinished
-
-
-def _is_in_transaction(connection: BaseDatabaseWrapper) -> bool:
-    if connection.in_atomic_block:
-        return True
-    # Only the driver knows about a raw BEGIN, or whether a manual transaction was committed.
-    if connection.vendor == "postgresql":
-        return connection.connection.info.transaction_status in _POSTGRESQL_IN_TRANSACTION
-    if connection.vendor == "sqlite":
-        return bool(connection.connection.in_transaction)
-    return bool(connection.settings_dict["AUTOCOMMIT"]) and not connection.autocommit
 
 
 def _require_committed(unfinished: list[str]) -> None:

@@ -5,6 +5,7 @@ from django.core.signals import setting_changed
 from django.db.backends.signals import connection_created
 
 from .._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
+from .._steps.transactions import track_connections
 from ._caches import forget_caches, lend_caches, lend_caches_async
 from ._connections import manage_connections, manage_connections_async, watch_connection
 
@@ -20,3 +21,4 @@ HOST_MIDDLEWARE.extend((lend_caches, manage_connections))
 ASYNC_HOST_MIDDLEWARE.extend((lend_caches_async, manage_connections_async))
 setting_changed.connect(forget_caches)
 connection_created.connect(watch_connection)
+track_connections()
