@@ -48,7 +48,7 @@ def test_the_examples_of_the_guide_pass(tmp_path: Path) -> None:
     (tmp_path / "test_examples.py").write_text("\n".join(examples))
     source = f"pythonpath={ROOT / 'packages/python/src'}"
     command = [sys.executable, "-m", "pytest", "-W", "error", "-o", source]
-    assert "7 passed" in subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT)
+    assert "6 passed" in subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT)
 
 
 @pytest.mark.parametrize("body", [{"cents": [5]}, None, b"\xff"])

@@ -6,6 +6,7 @@ interface EmbeddedOptions {
   readonly dataDir?: string | undefined;
   readonly port?: number | undefined;
   readonly frozenAt?: Date | number | undefined;
+  readonly resume?: boolean | undefined;
   readonly logLevel?:
     | 'trace'
     | 'debug'

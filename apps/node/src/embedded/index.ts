@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { inspect, types } from 'node:util';
 import { NodeThread } from './node-thread.ts';
 import { type NodeOptions, TIME_MS_MAX } from './protocol.ts';
+import { ResumeTest } from './resume-test.ts';
 
 export interface EmbeddedOptions {
   /** The directory for the queue's data, which is created if it is missing. By default, the data is kept in memory. */
@@ -11,6 +12,13 @@ export interface EmbeddedOptions {
   readonly port?: number | undefined;
   /** Stops the queue's clock at this time, so that only `advance` moves it. By default, the clock follows real time. */
   readonly frozenAt?: Date | number | undefined;
+  /**
+   * Makes a durable handler run again from the top after every step and wait, and once more after it has returned. It
+   * continues in place only while a step function is running. If a handler does not repeat its recorded calls, its job
+   * becomes a dead letter, and `idle`, `advance` or else `close` rejects with advice. The option is for tests, and
+   * applies to the consumers in this thread, whatever their `strictSteps`. Defaults to false.
+   */
+  readonly resume?: boolean | undefined;
   /** Prints the node's log to standard output. Defaults to `silent`. */
   readonly logLevel?:
     | 'trace'
@@ -101,6 +109,7 @@ const PORT_MAX = 65_535;
  * - `invalid-parameter`: A topic does not exist, or the clock would pass the year 9999.
  * - `port-unavailable`: The node cannot listen on `port`.
  * - `data-directory`: The directory is in use, was created by `rrmq-node`, or belongs to a larger cluster.
+ * - `step-conflict`: With `resume`, a handler did not repeat its recorded calls.
  * - `closed`: The queue is closed.
  * - `failed`: The runtime is Bun or Deno, or the node could not start or has stopped after a fatal error.
  */
@@ -108,7 +117,13 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
   const nodeOptions = parseOptions(options);
   const thread = new NodeThread();
   const url = await thread.start(nodeOptions, options.onError);
-  const close = async (): Promise<void> => thread.close();
+  const resumeTest = options.resume === true ? new ResumeTest(url) : undefined;
+  const check = (request: Promise<unknown>): Promise<unknown> =>
+    resumeTest?.check(request) ?? request;
+  const close = async (): Promise<void> => {
+    resumeTest?.close();
+    await check(thread.close());
+  };
   return {
     url,
     now: async () => new Date(await thread.request({ kind: 'now' })),
@@ -121,7 +136,7 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
       requireInteger('hangMs', hangMs, timeoutMs);
       if (typeof waitForConsumers !== 'boolean')
         throw invalid('waitForConsumers', 'a boolean', waitForConsumers);
-      await thread.request({ kind: 'advance', ms, waitForConsumers, timeoutMs, hangMs });
+      await check(thread.request({ kind: 'advance', ms, waitForConsumers, timeoutMs, hangMs }));
     },
     async idle(given = {}) {
       requireKnown(given, ['topics', 'timeoutMs']);
@@ -130,7 +145,7 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
       if (topics !== undefined && !isNameList(topics))
         throw invalid('topics', 'an array of topic names', topics);
       const names = topics?.map((each) => (typeof each === 'string' ? each : each.name));
-      await thread.request({ kind: 'idle', topics: names, timeoutMs });
+      await check(thread.request({ kind: 'idle', topics: names, timeoutMs }));
     },
     close,
     [Symbol.asyncDispose]: close,
@@ -140,10 +155,11 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
 const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
 
 function parseOptions(options: EmbeddedOptions): NodeOptions {
-  requireKnown(options, ['dataDir', 'port', 'frozenAt', 'logLevel', 'onError']);
-  const { dataDir, port = 0, frozenAt, logLevel = 'silent', onError } = options;
+  requireKnown(options, ['dataDir', 'port', 'frozenAt', 'resume', 'logLevel', 'onError']);
+  const { dataDir, port = 0, frozenAt, resume = false, logLevel = 'silent', onError } = options;
   if (dataDir !== undefined && (typeof dataDir !== 'string' || dataDir === ''))
     throw invalid('dataDir', 'a path', dataDir);
+  if (typeof resume !== 'boolean') throw invalid('resume', 'a boolean', resume);
   if (onError !== undefined && typeof onError !== 'function')
     throw invalid('onError', 'a function', onError);
   if (!LOG_LEVELS.includes(logLevel))

@@ -72,6 +72,7 @@ export type ProblemCode =
   | 'failed'
   | 'invalid-parameter'
   | 'port-unavailable'
+  | 'step-conflict'
   | 'timeout';
 
 export interface Problem {

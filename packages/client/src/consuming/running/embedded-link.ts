@@ -2,7 +2,10 @@
  * Lets an embedded queue in this thread see what its clients are doing, so that it can move its clock safely. The queue
  * is a separate bundle, so the two meet at a registered symbol. Its side is `apps/node/src/embedded/local-clients.ts`.
  */
+import type { ResumeTest } from '../../steps/execution-host.ts';
+
 const QUEUES = Symbol.for('rrmq.embedded-queues.v1');
+const RESUME_TESTS = Symbol.for('rrmq.resume-tests.v1');
 
 export interface Activity {
   /** Whether a request is under way that must reach the queue before the clock moves. */
@@ -20,19 +23,32 @@ interface Participant {
   prepareJump?(keepsLeases: boolean): Promise<(ms: number) => void>;
 }
 
-function findParticipants(urls: readonly string[]): Set<Participant> | undefined {
-  const queues = Reflect.get(globalThis, QUEUES) as Map<string, Set<Participant>> | undefined;
+/** The entries of the embedded queues, by URL. */
+interface Registries {
+  readonly [QUEUES]?: Map<string, Set<Participant>>;
+  readonly [RESUME_TESTS]?: Map<string, ResumeTest>;
+}
+
+const shared = globalThis as Registries;
+
+function findByUrl<Entry>(
+  queues: Map<string, Entry> | undefined,
+  urls: readonly string[],
+): Entry | undefined {
   return urls
     .map((url) => queues?.get(url.replace('//localhost:', '//127.0.0.1:')))
     .find((each) => each !== undefined);
 }
 
 export const isEmbeddedQueue = (urls: readonly string[]): boolean =>
-  findParticipants(urls) !== undefined;
+  findByUrl(shared[QUEUES], urls) !== undefined;
+
+export const findResumeTest = (urls: readonly string[]): ResumeTest | undefined =>
+  findByUrl(shared[RESUME_TESTS], urls);
 
 /** Registers with the embedded queue at one of `urls`, if there is one. Returns a function that unregisters. */
 export function joinEmbeddedQueue(urls: readonly string[], participant: Participant): () => void {
-  const participants = findParticipants(urls);
+  const participants = findByUrl(shared[QUEUES], urls);
   participants?.add(participant);
   return () => void participants?.delete(participant);
 }
