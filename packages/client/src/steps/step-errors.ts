@@ -48,7 +48,7 @@ type Wrapped = StepError | { readonly value: unknown };
 /** The priority of a message that does not set one. */
 const PRIORITY_DEFAULT = 4;
 
-function shorten(text: string, bytesMax: number): string {
+export function shorten(text: string, bytesMax: number): string {
   let short = text.slice(0, bytesMax);
   while (utf8Length(stringifyExact(short)) > bytesMax)
     short = short.slice(0, Math.floor(short.length * 0.9));

@@ -29,7 +29,7 @@ const RULES = {
   5: '`catch` and `finally` never see a suspension, a run that cannot continue is told so, and one that has thrown is drained and unwound.',
   6: 'A resumed handler receives results in the same order as the earlier run, and `job.race` records its winner.',
   7: 'A value or an error looks the same on the first run and on a resume.',
-  8: 'A job whose calls differ from its steps waits, unless a guard explains that, or an operator or `strictSteps: false` accepts it. Only a dead-letter topic has its own names.',
+  8: 'A job whose calls differ from its steps, other than by a finished sleep, waits, unless a guard explains that, or an operator or `strictSteps: false` accepts it. Only a dead-letter topic has its own names.',
   9: 'Progress and output are not repeated while a handler passes through recorded steps.',
   10: 'A step is retried before the handler sees its error, which is final.',
   11: 'A step takes the attempts and the backoff of its job, unless its policy sets one of them. Cleanup is not progress.',

@@ -174,6 +174,7 @@ export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages
 export {
   BATCH_WAIT_MS_MAX,
   CONFLICT_STEP_PREFIX,
+  THROWN_AFTER_BYTES_MAX,
   CONFLICT_WAIT_HOURS,
   RANKS_PER_ORDER,
   reducedBatchSize,

@@ -20,7 +20,11 @@ export interface Conflict {
 }
 
 interface ReportedError {
-  readonly data?: { readonly since?: unknown; readonly difference?: unknown } | null;
+  readonly data?: {
+    readonly since?: unknown;
+    readonly difference?: unknown;
+    readonly final?: unknown;
+  } | null;
 }
 
 /** Returns the conflict of a job with the handler of `source`. `holderNumber` is the job's present topic. */
@@ -43,7 +47,7 @@ export function findConflict(
   const failed = (isParked && job?.origin) || { topicNumber: source.number, sequence };
   // A worker rejects its job right after the report that ends the wait. A redrive starts a new wait.
   const hasWaitEnded =
-    startedAt - since >= CONFLICT_WAIT_HOURS * 3_600_000 &&
+    (data?.final === true || startedAt - since >= CONFLICT_WAIT_HOURS * 3_600_000) &&
     failedIn?.topicNumber === failed.topicNumber &&
     failedIn.sequence === failed.sequence;
 

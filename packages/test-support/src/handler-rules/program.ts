@@ -117,6 +117,8 @@ type OrdinaryCode =
   /** Registers OpenTelemetry for the whole process, with one method that always throws. Its first call is an effect. */
   | { readonly breakTracing: 'extract' | 'inject' | 'onStart' | 'onEnd' }
   | { readonly progress: unknown }
+  /** Calls `job.ack()`, which the handler must follow with its return. */
+  | { readonly ack: true }
   /** Emits a string, or the value of a program. */
   | { readonly emit: string | Program }
   /** Emits a string with the `emit` of the enclosing step's context. */

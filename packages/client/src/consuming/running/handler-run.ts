@@ -163,6 +163,12 @@ export class HandlerRun<Body = unknown> {
     return this.#state === 'running' || this.#state === 'idle';
   }
 
+  /** Whether a return without any durable call must still be compared with the job's steps. */
+  get #expectsCalls(): boolean {
+    const [record] = this.records;
+    return record.expectsCalls && this.#parts.work.batch === undefined && awaitsOutcome(record);
+  }
+
   /** Changes the state. This is the only code that takes or returns a slot. */
   #enter(next: HandlerRunState): void {
     const { slots, active } = this.#parts;
@@ -208,7 +214,8 @@ export class HandlerRun<Body = unknown> {
     try {
       returned = context.run(work, this);
       leases.blocking.leaveHandler();
-      isPending = isThenable(returned) || first.execution !== undefined || hasOutputBacklog(first);
+      const isDurable = first.execution !== undefined || this.#expectsCalls;
+      isPending = isThenable(returned) || isDurable || hasOutputBacklog(first);
     } catch (error) {
       leases.blocking.leaveHandler();
       this.call = context.returned(false);
@@ -230,7 +237,9 @@ export class HandlerRun<Body = unknown> {
   }
 
   #onOutcome(outcome: Outcome): void {
-    const { execution } = this.records[0];
+    const [record] = this.records;
+    const mustCompare = outcome.kind === 'returned' && this.#expectsCalls;
+    const execution = mustCompare ? record.requireExecution() : record.execution;
     // The step engine first records the remaining steps, and then calls `finish`.
     if (execution === undefined) this.#settleAfterOutput(outcome);
     else execution.end(outcome);

@@ -399,6 +399,7 @@ function run(op: Program, scope: Scope): unknown {
   }
   if ('breakTracing' in op) return breakTracing(op.breakTracing);
   if ('crash' in op) return process.exit(9);
+  if ('ack' in op) return job().ack();
   if ('progress' in op) return job().progress(op.progress);
   if ('emit' in op)
     return typeof op.emit === 'string'

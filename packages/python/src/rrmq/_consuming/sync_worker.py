@@ -279,7 +279,7 @@ def handle(
         except BaseException as raised:
             value = raised
         error = value if isinstance(value, BaseException) else None
-        if job._caller:
+        if job._needs_run(error):
             error = job._durable().close(error)
         job._settle(value, error)
         # The traceback refers to this frame, so these names would keep the handler's variables in a cycle.

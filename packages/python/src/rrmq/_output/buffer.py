@@ -113,16 +113,17 @@ class OutputBuffer:
         elif not self._queue or self._queue[-1] is not DROPPED:
             self._append(DROPPED)
 
-    def end_early(self) -> None:
-        """Treats the values after the last durable call as new, because the handler has ended early."""
+    def end_early(self, later_calls: int = 0) -> None:
+        """Treats the latest values as new, because the handler has ended early or has left out a sleep."""
+        calls = self.calls - later_calls
         if self._error:
             return
-        held = self.filter.release(self.calls) if self.filter else []
+        held = self.filter.release(calls) if self.filter else []
         self._queue.extendleft(reversed(held))
         self._added += len(held)
         self.size_bytes += sum(event.size_bytes for event in held)
         for event in self._queue:
-            if event.is_replaying and event.calls == self.calls:
+            if event.is_replaying and event.calls == calls:
                 event.is_replaying = False
         self._on_due(self)
 

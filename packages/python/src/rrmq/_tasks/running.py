@@ -129,6 +129,8 @@ def call_async(
             error = raised
         if twin._caller:
             verdict = await twin._durable().close(error)
+            # The thread's own job has made none of these calls.
+            delivery.may_return = True
             # As with a regular function, the middleware sees the task's own exception.
             job._verdict = (error, verdict) if error is not None and verdict is not None else None
             del verdict
