@@ -99,6 +99,20 @@ describe('rrmq jobs accept', () => {
     expect(err).toMatch(new RegExp(`warning: 1 job, such as .* cannot be accepted, .*${text}`));
   });
 
+  it('accepts other bodies only with --match-by-position', async () => {
+    const calls = [{ name: 'pages', kind: 'calls' }];
+    const id = await addJob('bodies', { kind: 'other-bodies', calls, recorded: 'a', given: 'b' });
+    expect((await run(`show bodies ${id}`)).out).toContain('other bodies');
+    expect(await run('jobs accept bodies --yes')).toMatchObject({
+      code: 1,
+      out: '0\n',
+      err: expect.stringContaining('add --match-by-position'),
+    });
+    const { code, out, err } = await run('jobs accept bodies --match-by-position --yes');
+    expect([code, out]).toEqual([0, '1\n']);
+    expect(err).toMatch(/calls "pages" \(matched by position\)\n.*wrong results/);
+  });
+
   it('fails if a topic refuses a dead job, or if an ID has no conflict', async () => {
     const id = await addJob('refusing', missing('charge'), 'dead');
     await run('topic pause refusing --both');

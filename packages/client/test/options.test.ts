@@ -158,7 +158,8 @@ describe('a destructive call', () => {
     move: (client, options) => client.topic('t').moves.start(options),
   } satisfies Record<string, Call>;
   /** The options that select nothing. The test takes any new option for a filter. */
-  const OPTIONAL = 'signal timeoutMs dryRun onProgress ratePerSecond to fromStep recordedReason';
+  const OPTIONAL =
+    'signal timeoutMs dryRun matchByPosition onProgress ratePerSecond to fromStep recordedReason';
 
   it.each(Object.entries(SELECTING))('refuses each undefined filter of %s', async (rule, call) => {
     const client = fixture().connect();

@@ -91,6 +91,31 @@ async function expectAccepted(t: JobCalls, state = 'ready'): Promise<void> {
 const listKinds = ({ conflicts }: Json): unknown[] =>
   (conflicts as BulkStep['conflicts'])?.map(({ kind, jobs }) => [kind, jobs]) ?? [];
 
+describe('accepting other bodies', () => {
+  const calls = [{ name: 'pages', kind: 'calls' }];
+  const other = (given: string) => ({ kind: 'other-bodies', calls, recorded: 'old', given });
+
+  it('takes its own option, and groups the jobs by their call', async () => {
+    await using t = await JobCalls.start();
+    await suspend(t, other('a'));
+    await kill(t, { difference: other('b') });
+    expect(listKinds(await preview(t))).toEqual([['other-bodies', 2]]);
+    expect(await accept(t)).toBe(0);
+    expect(await preview(t, { matchByPosition: true })).toMatchObject({
+      conflicts: [{ kind: 'other-bodies', jobs: 2, calls }],
+      wouldRedrive: 1,
+    });
+    expect(await accept(t, { matchByPosition: true })).toBe(2);
+    expect(await readField(t, 'result')).toEqual({ total: 12, [STEP]: { accepted: other('a') } });
+  });
+
+  it('is refused for another action', async () => {
+    await using t = await JobCalls.start();
+    const reply = await send(t, { action: 'delete', matchByPosition: true });
+    expect(reply).toMatchObject({ code: 'invalid-body' });
+  });
+});
+
 describe('accepting a change', () => {
   it('completes only the conflict step of a suspended job, and wakes the job', async () => {
     await using t = await JobCalls.start();

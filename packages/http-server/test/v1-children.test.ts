@@ -36,6 +36,46 @@ const listChildren = async (t: JobCalls, query = '', head?: object) =>
     await t.get(`${JOB}/children?step=all${query}`, head),
   );
 
+describe('the digests of a calls step', () => {
+  const digests = { each: 'a'.repeat(12) + '+/'.repeat(6), ordered: 'o', unordered: 'u' };
+
+  it('are listed on request, and summarized in the step', async () => {
+    await using t = await JobCalls.start();
+    await announce(t, await leaseNew(t), { total: 2, digests });
+    expect((await listSteps(t)).steps[0]?.children?.digests).toEqual({
+      ordered: 'o',
+      unordered: 'u',
+    });
+    expect(await listChildren(t)).toEqual({ children: [], nextCursor: null });
+    expect((await listChildren(t, '&digests=true&cursor=2')).digests).toBe(digests.each);
+  });
+
+  it('can cover the largest number of children', async () => {
+    await using t = await JobCalls.start();
+    const each = 'a'.repeat(12 * CHILDREN_MAX);
+    await announce(t, await leaseNew(t), { total: CHILDREN_MAX, digests: { ...digests, each } });
+    expect((await listChildren(t, '&digests=true')).digests).toBe(each);
+  });
+
+  it.each(['', 'a'.repeat(12), `${'a'.repeat(23)}=`, 'é'.repeat(24)])(
+    'cannot be %p for two children',
+    async (each) => {
+      await using t = await JobCalls.start();
+      const reply = await announce(t, await leaseNew(t), {
+        total: 2,
+        digests: { ...digests, each },
+      });
+      expect(reply).toMatchObject({ code: 'invalid-body' });
+    },
+  );
+
+  it('need their cluster version', async () => {
+    await using t = await JobCalls.start({}, {}, FEATURES.childDigests - 1);
+    const reply = await announce(t, await leaseNew(t), { total: 2, digests });
+    expect(reply).toMatchObject({ code: 'member-outdated' });
+  });
+});
+
 describe('a calls step', () => {
   it('publishes each child once, and lists the results in order', async () => {
     await using t = await JobCalls.start();

@@ -155,7 +155,7 @@ def test_a_changed_number_of_children_is_a_conflict() -> None:
         run_handler(handle, children={"cells": 1}, resume=True)
 
 
-def test_a_task_cannot_take_the_values_of_a_parameter_from_a_set(offline: rrmq.Topic) -> None:
+def test_a_task_cannot_pair_a_set_with_another_iterable(offline: rrmq.Topic) -> None:
     @offline.task(name="assign")
     def assign(user: str, code: str) -> str:
         return user + code
@@ -238,6 +238,25 @@ def test_children_that_need_the_key_of_their_parent_can_exceed_the_room_in_its_t
 
     small.start(handle)
     assert small.publish_and_wait(key="acme", timeout=TIMEOUT) == seen == list(range(7))
+
+
+def test_a_step_without_digests_refuses_a_set(
+    cluster: Cluster, client: rrmq.Client, topic: rrmq.Topic
+) -> None:
+    cells = client.topic(cluster.create_topic())
+    id = topic.publish().id
+    path = f"topics/{topic.name}"
+    # Release 0.1.0 records the step without digests.
+    plan = {"topic": cells.name, "total": 2}
+    [job] = cluster.api("POST", f"{path}/receive", max=1)["messages"]
+    steps = [{"name": "cells", "kind": "calls", "children": plan, "after": 0}]
+    cluster.api("POST", f"{path}/steps", token=job["token"], steps=steps)
+    cluster.api("POST", f"{path}/settle", release=[job["token"]])
+    cells.start(lambda job: job.body)
+    with topic.start(lambda job: job.call_many("cells", cells, {1, 2})):
+        until(lambda: "cannot take a set" in str(cluster.api("GET", f"{path}/messages/{id}/steps")))
+    topic.start(lambda job: job.call_many("cells", cells, [1, 2]))
+    assert topic.wait_for(id, timeout=TIMEOUT) == [1, 2]
 
 
 def test_another_worker_publishes_the_remaining_children(

@@ -7,6 +7,7 @@ import { type Step, newMemory, runStep } from './support/history.ts';
 import { brokenPromises } from './support/job-rules.ts';
 import { Life, type LifeEvent } from './support/life.ts';
 import { someAcceptedChanges } from './support/some-accepted-changes.ts';
+import { someChildDigests } from './support/some-child-digests.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someLongHistories } from './support/some-completions.ts';
 import { someConditionalSteps } from './support/some-conditions.ts';
@@ -200,6 +201,7 @@ describe('the machine', () => {
       ),
     ],
     ['any history with thrown errors', someThrownErrors.map((steps) => [RAISE, ...steps])],
+    ['any history with digests of children', someChildDigests.map((steps) => [RAISE, ...steps])],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

@@ -162,6 +162,7 @@ function checkBackoff(backoff: unknown): void {
 const TYPES: Readonly<Record<string, readonly string[]>> = {
   dryRun: ['boolean'],
   freeDedupId: ['boolean'],
+  matchByPosition: ['boolean'],
   topic: ['string', 'object'],
   search: ['string'],
   ids: ['array'],

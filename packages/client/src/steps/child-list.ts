@@ -3,6 +3,7 @@ import { wrongCall } from '../common/call-shapes.ts';
 import { invalidCall } from '../common/error.ts';
 import { parseExact } from '../common/exact-json.ts';
 import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
+import type { JobParts } from '../handlers/job.ts';
 import { encodeInline } from '../messages/detached-bodies.ts';
 import {
   type MessageFields,
@@ -16,6 +17,9 @@ import {
   encodeSharedFields,
   validateBody,
 } from '../publishing/addressed-message.ts';
+import { ChildDigests, digestMessage } from './child-digests.ts';
+import type { CallManyOptions } from './child-options.ts';
+import { fetchChildDigests } from './step-requests.ts';
 
 /** The size at which a page takes no further child. It keeps the log entries of a fan-out small. */
 const PAGE_CHARS_MAX = 1_000_000;
@@ -26,15 +30,25 @@ const ENVELOPE_BYTES = 4096;
 /** The children of one `job.callMany`. They are serialized at once, so that the handler cannot change them. */
 export class ChildList {
   readonly topic: string;
+  readonly digests: ChildDigests;
+  /** Whether the step has the same bodies in another order, which `restoreOrder` has yet to apply. */
+  isReordered = false;
   readonly #target: TopicTarget;
   readonly #fields: MessageFields;
   /** The JSON of each message, without the shared fields. */
-  readonly #messages: string[] = [];
+  #messages: string[] = [];
+  /** The index of each body's child, unless they are the same. */
+  #indexes: readonly number[] | undefined;
   #largestBytes = 0;
   #sharedFields = '';
 
   /** @throws {RrmqError} If there are too many bodies, or a body is not JSON. */
-  constructor(target: TopicTarget, bodies: readonly unknown[], fields: MessageFields) {
+  constructor(
+    target: TopicTarget,
+    bodies: readonly unknown[],
+    fields: MessageFields,
+    identity: CallManyOptions['identity'],
+  ) {
     if (!Array.isArray(bodies))
       throw wrongCall('job.callMany', 'an array of bodies', 'stepName, topic, [body, body]');
     if (bodies.length > CHILDREN_MAX)
@@ -46,13 +60,17 @@ export class ChildList {
     this.#target = target;
     this.#fields = fields;
     const content = { contentType: fields.contentType };
+    const digests: string[] = [];
     for (const [index, body] of bodies.entries()) {
       const message = encodeMessage(body, content, `bodies[${index}]`);
       const bytes =
         message.detached[0]?.bytes.length ?? utf8Length(message.text) - '{"body":}'.length;
       this.#largestBytes = Math.max(this.#largestBytes, bytes);
-      this.#messages.push(encodeInline(message));
+      const json = encodeInline(message);
+      this.#messages.push(json);
+      digests.push(digestMessage(identity ? encodeIdentity(identity(body, index), index) : json));
     }
+    this.digests = new ChildDigests(digests);
   }
 
   get total(): number {
@@ -62,6 +80,24 @@ export class ChildList {
   /** The size of the largest body, which lets the cluster refuse it before the first child. */
   get largestBytes(): number {
     return this.#largestBytes;
+  }
+
+  /** Moves each reordered message to the index of its child in step `name` of job `id`. */
+  async restoreOrder(parts: JobParts, id: string, name: string): Promise<void> {
+    if (!this.isReordered) return;
+    const indexes = this.digests.findChildren(await fetchChildDigests(parts, id, name, this.total));
+    if (indexes.includes(-1))
+      throw invalidCall('lease-lost', 'Another run has changed the steps of the job.');
+    const messages = [...this.#messages];
+    for (const [at, index] of indexes.entries()) messages[index] = this.#messages[at] ?? '';
+    this.#messages = messages;
+    this.#indexes = indexes;
+    this.isReordered = false;
+  }
+
+  /** Takes a value for each child, and returns the values in the order of the handler's bodies. */
+  toBodyOrder<Value>(values: Value[]): Value[] {
+    return this.#indexes?.map((index) => values[index] as Value) ?? values;
   }
 
   getMessage(index: number): NewMessage {
@@ -96,4 +132,12 @@ export class ChildList {
     }
     return page.join(',');
   }
+}
+
+function encodeIdentity(value: unknown, index: number): string {
+  const name = `identity(bodies[${index}])`;
+  // A misspelled field would make all children equal, so that they match by position.
+  if (value === undefined || value === null)
+    throw invalidCall('invalid-parameter', `${name} is ${value}. Return a value such as an ID.`);
+  return encodeInline(encodeMessage(value, {}, name));
 }

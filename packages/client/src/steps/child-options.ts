@@ -13,7 +13,12 @@ export interface ChildOptions extends Omit<MessageFields, 'dedupUntil' | 'onDupl
 }
 
 /** The options of `job.callMany`, which apply to every child. */
-export interface CallManyOptions extends Omit<ChildOptions, 'dedupId'> {
+export interface CallManyOptions<Body = unknown> extends Omit<ChildOptions, 'dedupId'> {
+  /**
+   * Returns the JSON value, such as an ID, by which a resumed handler finds the child of a body.
+   * Use it if the bodies contain a timestamp or a signed URL. Default: the whole body.
+   */
+  readonly identity?: ((body: Body, index: number) => unknown) | undefined;
   /** Waits for every child, and returns the outcomes like `Promise.allSettled`. Default: `false`. */
   readonly settle?: boolean | undefined;
 }

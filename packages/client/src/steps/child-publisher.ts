@@ -105,6 +105,7 @@ export class ChildPublisher {
   /** Returns the number of published children, which stays the same if the topic is full or paused. */
   async #send({ name, children }: FanOut, from: number): Promise<number> {
     const { parts, job } = this.#host;
+    await children.restoreOrder(parts, job.id, name);
     const fields = JSON.stringify({ token: job.token, name, topic: children.topic, from });
     const text = `${fields.slice(0, -1)},"messages":[${children.encodePage(from)}]}`;
     try {

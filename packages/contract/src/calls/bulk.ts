@@ -69,6 +69,10 @@ const bulkFields = {
       .exactOptional(),
     'For the `accept` action, select only jobs whose difference has one of these IDs. A dry run returns them in `conflicts`.',
   ],
+  matchByPosition: [
+    z.boolean('must be true or false').exactOptional(),
+    'For the `accept` action, also accept a `callMany` that gets an equal number of other bodies. Each body then gets the result of the child at its position, so use this only if a deploy has changed the form of the bodies but not their order. Default: `false`.',
+  ],
   reason: [
     shortText(REASON_BYTES_MAX).exactOptional(),
     'For the `reject` action, the reason to record in the history of each message.',
@@ -107,8 +111,9 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
     );
   if (action === 'accept' && body.state !== 'all' && body.state !== 'dead')
     addIssue('state', 'must be all or dead when the action is accept');
-  if (action !== 'accept' && body.differences !== undefined)
-    addIssue('differences', 'can only be used with the accept action');
+  for (const field of ['differences', 'matchByPosition'] as const)
+    if (action !== 'accept' && body[field] !== undefined)
+      addIssue(field, 'can only be used with the accept action');
   if (action === 'reject' && (body.state === 'dead' || body.state === 'completed'))
     addIssue('state', `cannot be ${body.state} when the action is reject`);
   if (action !== 'redrive' && action !== 'replay' && body.to !== undefined)

@@ -101,9 +101,26 @@ export const childEndpoints = {
     notes: `A page has up to ${MESSAGES_PER_CALL_MAX} children, and ends after about 4 MiB. The cursor is the index of the first child, so you can request several pages at once. Once a step with \`settle\` has its outcome, a later redrive or purge of a dead child does not change the list. The scopes are the same as for the [list of steps](#list-the-steps-of-a-job).`,
     access: 'read',
     answeredBy: 'any-node',
-    parameters: ['stepName', 'onlyFailed', 'pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
+    parameters: [
+      'stepName',
+      'onlyFailed',
+      'withDigests',
+      'pageCursor',
+      'consistency',
+      'minIndex',
+      'timeoutMs',
+    ],
     body: undefined,
-    replies: { 200: object({ children: z.array(childSchema), nextCursor }) },
+    replies: {
+      200: object({
+        children: z.array(childSchema),
+        digests: [
+          anyString.exactOptional(),
+          'With `digests=true`, the digests that the worker has recorded for all children, including the unpublished ones.',
+        ],
+        nextCursor,
+      }),
+    },
     errors: ['unknown-topic', 'unknown-message', 'unknown-step', 'not-committed-in-time'],
     examples: [
       {

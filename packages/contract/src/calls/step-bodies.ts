@@ -15,6 +15,7 @@ import {
 import {
   BODY_BYTES_MAX,
   CHILDREN_MAX,
+  CHILD_DIGEST_CHARS,
   DELAY_MS_MAX,
   LARGE_RESULT_BYTES_MAX,
   RANKS_PER_ORDER,
@@ -110,6 +111,19 @@ export const stepDifferenceSchema = strictObject({
   difference: [oneOf(differences), 'How the call differs from an earlier run of the handler.'],
 });
 
+const digestsSchema = strictObject({
+  each: [
+    text.regex(/^[A-Za-z\d+/]+$/, 'must be base64 without padding'),
+    `The concatenated digests of all children, in order. Each is the first ${CHILD_DIGEST_CHARS} characters of a SHA-256 hash in base64. The SDKs hash the child's body or identity as canonical JSON (RFC 8785) in which integers keep all digits. They hash a binary value as \`base64:\` followed by that encoding.`,
+  ],
+  ordered: [shortText(64), 'The digest of `each`.'],
+  unordered: [shortText(64), 'The digest of the same digests in sorted order.'],
+  replace: [
+    onlyTrue,
+    'Replaces the other digests of a recorded step. Without this field, they are a `step-conflict`.',
+  ],
+});
+
 export const stepUpdateSchema = strictObject({
   name: [
     stepName,
@@ -192,6 +206,10 @@ export const stepUpdateSchema = strictObject({
         wholeNumber(0, BODY_BYTES_MAX).exactOptional(),
         'Size of the largest body. The step is refused if the topic would refuse that body.',
       ],
+      digests: [
+        digestsSchema.exactOptional(),
+        'Lets a resumed worker match its bodies to the children. A step that was recorded without digests ignores them.',
+      ],
     }).exactOptional(),
     'Announces the children of a new `calls` step, which the worker then [publishes](#publish-children). A client token needs the `publish` scope on their topic.',
   ],
@@ -224,6 +242,9 @@ export const stepUpdateSchema = strictObject({
     reject('error', 'cannot be combined with result or message');
   if ('error' in fields && 'children' in fields)
     reject('error', 'cannot be combined with children');
+  const { total = 0, digests } = fields.children ?? {};
+  if (digests !== undefined && digests.each.length !== total * CHILD_DIGEST_CHARS)
+    reject('children', `must have ${CHILD_DIGEST_CHARS} characters in digests.each for each child`);
   if ('started' in fields && ('result' in fields || 'error' in fields))
     reject('started', 'cannot be combined with result or error');
   for (const field of ['caught', 'unrelated', 'attempt', 'retryInMs', 'exhausted'])

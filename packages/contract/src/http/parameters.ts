@@ -205,6 +205,12 @@ export const v1Parameters = {
     summary:
       'If `true`, return only the children that have failed. A page can then be short or even empty, so keep paging until `nextCursor` is `null`.',
   },
+  withDigests: {
+    in: 'query',
+    name: 'digests',
+    schema: trueOrFalse,
+    summary: 'If `true`, also return the `digests` of all children of the step.',
+  },
   afterOrder: {
     in: 'query',
     name: 'afterOrder',

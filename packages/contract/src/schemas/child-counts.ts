@@ -19,6 +19,10 @@ export const callChildrenField = [
     ...counts,
     published: [integer, 'Number of children that have been published.'],
     settle: [z.literal(true).exactOptional(), 'Present if the step waits for every child.'],
+    digests: [
+      object({ ordered: anyString, unordered: anyString }).exactOptional(),
+      'The digests with which a resumed worker compares its bodies. A step without them matches its children by position.',
+    ],
     failedIndex: [integer.exactOptional(), 'Index of the child that the step has failed with.'],
   }).exactOptional(),
   "The children of a `calls` step. The counts change without raising the job's `revision`.",

@@ -208,6 +208,8 @@ export const JOB_STEPS_MAX = 2000;
 
 /** Maximum number of children of one `calls` step. They do not count toward `JOB_STEPS_MAX`. */
 export const CHILDREN_MAX = 100_000;
+/** Length of the digest of one child in base64, which is 72 bits. */
+export const CHILD_DIGEST_CHARS = 12;
 /** Maximum total size of the results of the children of one `calls` step. */
 export const CHILD_RESULTS_BYTES_MAX = 268_435_456;
 

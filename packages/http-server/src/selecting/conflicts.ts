@@ -13,7 +13,7 @@ export interface Conflict {
   readonly step: string;
   readonly kind: ConflictGroup['kind'];
   /** The report, if it can be accepted. */
-  readonly difference: Extract<StepDifferenceReport, { kind: 'missing-calls' }> | undefined;
+  readonly difference: Extract<StepDifferenceReport, { calls: unknown }> | undefined;
   /** The log time at which the job began to wait. */
   readonly since: number;
   readonly isDead: boolean;
@@ -55,7 +55,10 @@ export function findConflict(
   const reported = given === undefined ? 'unreported' : classify(given);
   const kind = isDead && !hasWaitEnded ? 'other-failure' : reported;
   // The parsed copy could have its fields in another order.
-  const difference = kind === 'missing-calls' ? (given as Conflict['difference']) : undefined;
+  const difference =
+    kind === 'missing-calls' || kind === 'other-bodies'
+      ? (given as Conflict['difference'])
+      : undefined;
   return { step: name, kind, difference, since, isDead };
 }
 

@@ -55,6 +55,7 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
         const found = flows.findStep(flow, { kind: 'calls', name, topic: stored });
         return found?.step.call && found.id.position;
       }),
+    childDigests: (flow, position) => read(() => flows.childDigests({ flow, position })),
     child: (flow, position, index) => read(() => readChild(state, { flow, position }, index)),
     result: (flow, position) => read(() => flows.result({ flow, position })),
     unreadSignals: (flow) =>

@@ -460,6 +460,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'flowStep':
       // All features of one version are equivalent here.
       if (value?.durable && ROW_ADDITIONS.isUsedBy(value.durable)) return 'thrownErrors';
+      if (value?.digests !== undefined) return 'childDigests';
       if ((value?.durable?.strict ?? value?.durable?.guarded) !== undefined) return 'strictSteps';
       if (value?.durable?.closedAfter !== undefined) return 'closedWaits';
       if (value?.durable?.rank !== undefined) return 'stepRanks';

@@ -34,9 +34,9 @@ export const countChild = ({ status, awaitsKey }: StepRow): Counters => ({
   awaitingKey: Number(awaitsKey === true),
 });
 
-export function isCallValid({ call, durable, status }: StepRow): boolean {
+export function isCallValid({ call, digests, durable, status }: StepRow): boolean {
   const isCall = durable?.kind === 'calls' && durable.phase !== 'forgotten';
-  if (call === undefined) return !isCall;
+  if (call === undefined) return !isCall && digests === undefined;
   const live = countLiveChildren(call);
   const hasAdmitted = call.awaitingKey === 0 || call.isAdmitting || live > call.awaitingKey;
   const waitsForHandler = live === 0 && call.published < call.total;
@@ -56,7 +56,8 @@ export function isChildValid(flows: Flows, id: StepId, child: StepRow): boolean 
   const index = toChildIndex(id.position);
   const { call } = flows.step(callId) ?? {};
   const { status, awaitsKey, deadLinks } = child;
-  const isPlain = (child.durable ?? child.call ?? child.timer ?? child.output) === undefined;
+  const isPlain =
+    (child.durable ?? child.call ?? child.digests ?? child.timer ?? child.output) === undefined;
   const isAlone = child.after.length + child.dependents.length + child.waitingFor === 0;
   if (call === undefined || index >= call.published || !isPlain || !isAlone) return false;
   if (awaitsKey && (status !== 'live' || index < call.awaitingFrom)) return false;

@@ -28,6 +28,7 @@ import {
   areDetailsCounted,
   isFlowCounted,
   sizeOfDetails,
+  sizeOfDigests,
   sizeOfSpares,
   sizeOfStep,
   sumShares,
@@ -107,10 +108,13 @@ const partsOf = ({ reservedUntil, job, hasOutput, hasInbox }: FlowRow): number[]
 ];
 
 /** Returns the rows that belong to a step, besides the step itself. */
-const payloadsOf = ({ hasResult, durable }: StepRow): number[] => [
+const payloadsOf = ({ hasResult, durable, digests }: StepRow): number[] => [
   ...(hasResult ? [StepPart.result] : []),
   ...(durable?.hasSpares ? [StepPart.spares] : []),
+  ...(digests ? [StepPart.digests] : []),
 ];
+
+const PAYLOAD_PARTS: readonly number[] = [StepPart.result, StepPart.spares, StepPart.digests];
 
 const INDEX_SUM_END = 2 ** 48;
 
@@ -242,6 +246,11 @@ export class JobChecker {
         countLargeBytes(flows.result(id)) === (flows.step(id)?.largeResultBytes ?? 0),
       `a result of flow ${id.flow} has the wrong size`,
     );
+    ensure(
+      part !== StepPart.digests ||
+        flows.childDigests(id)?.length === sizeOfDigests(flows.step(id) ?? {}),
+      `the digests of flow ${id.flow} have the wrong size`,
+    );
     if (flow !== undefined) this.#checkPart(id.flow, flow, part);
     if (flow !== undefined && this.#isCounted(id.flow))
       this.#expect('bytes of flows', -this.#sizeOfPart(id, part));
@@ -259,6 +268,7 @@ export class JobChecker {
   #sizeOfPart(id: StepId, part: number): number {
     const { flows } = this.#context;
     if (part === StepPart.result) return flows.result(id)?.length ?? 0;
+    if (part === StepPart.digests) return flows.childDigests(id)?.length ?? 0;
     if (part === StepPart.output) return flows.output(id.flow)?.bytes ?? 0;
     if (part === StepPart.unread)
       return SIGNAL_OVERHEAD_BYTES + (flows.unread(id.flow, id.position)?.length ?? 0);
@@ -292,7 +302,7 @@ export class JobChecker {
       return position > 0 && position <= (flows.output(id.flow)?.pages ?? 0);
     if (part === StepPart.unread)
       return flows.inbox(id.flow)?.queues.some(({ unread }) => unread.includes(position)) === true;
-    const step = part === StepPart.result || part === StepPart.spares ? flows.step(id) : undefined;
+    const step = PAYLOAD_PARTS.includes(part) ? flows.step(id) : undefined;
     return step === undefined
       ? position === 0 && flow !== undefined && this.#partsOf(id.flow, flow).includes(part)
       : payloadsOf(step).includes(part);

@@ -52,6 +52,8 @@ export interface FlowsView {
   findCall(flow: number, topic: string, name: string): number | undefined;
   /** Returns a child of the `calls` step at `position` as the handler gets it. */
   child(flow: number, position: number, index: number): Child | undefined;
+  /** Returns the digests of all children of the `calls` step at `position`, in order. */
+  childDigests(flow: number, position: number): Buffer | undefined;
   /** Returns the result of a completed step as JSON text. */
   result(flow: number, position: number): Buffer | undefined;
   /** Returns the signal queues of a job that are not empty. */
@@ -105,11 +107,19 @@ export interface ChildCounts {
   readonly open: number;
 }
 
+/** Two digests of all children of a `calls` step. Only workers compute and interpret them. */
+export interface CallDigests {
+  /** Changes with the order of the children. */
+  readonly ordered: string;
+  readonly unordered: string;
+}
+
 /** Describes the children of one `calls` step. */
 export interface CallChildren extends Omit<ChildCounts, 'open'> {
   readonly topic: string;
   readonly published: number;
   readonly settle?: true;
+  readonly digests?: CallDigests;
   /** The child that the step has failed with. The step then has the message and the reason of that child. */
   readonly failedIndex?: number;
 }

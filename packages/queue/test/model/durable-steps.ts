@@ -7,6 +7,7 @@ import { JOB_STEPS_MAX, STEP_NAME_BYTES_MAX } from '../../src/limits.ts';
 import { type TokenParts, TokenSigner, tokenWords } from '../../src/message/lease-token.ts';
 import { type QueueResult, type Refused, messageId, refused } from '../../src/results/result.ts';
 import type { DurableStep } from '../../src/views/job-view.ts';
+import type { CallDigests } from '../../src/views/job-view.ts';
 import { charge } from './budget.ts';
 import { endTtl } from './expiry.ts';
 import {
@@ -273,6 +274,9 @@ function admit(
       known?.durable.kind !== kind || (children && children.total !== known.call?.total);
     if (known ? isOther : (kind === 'call' && !child) || (kind === 'calls' && !children))
       return { ...refused('step-conflict'), step: name };
+    const [stored, given] = [known?.call?.digests, children?.digests];
+    if (stored && given && !given.replace && !areDigestsEqual(stored, given))
+      return { ...refused('step-conflict'), step: name };
   }
   const added = updates.filter((each) => !findStep(handler, each));
   if ((handler.flow?.job?.calls.length ?? 0) + added.length > JOB_STEPS_MAX)
@@ -290,7 +294,11 @@ function admit(
   return 'code' in children ? children : undefined;
 }
 
-const newCall = ({ topic, total, settle }: NewChildren): ModelCall => ({
+const areDigestsEqual = (a: CallDigests, b: CallDigests): boolean =>
+  a.ordered === b.ordered && a.unordered === b.unordered;
+
+const newCall = ({ topic, total, settle, digests }: NewChildren): ModelCall => ({
+  digests,
   topic,
   total,
   settle,
@@ -333,6 +341,9 @@ export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: U
   if (after !== undefined) durable.after ??= after;
   if (within !== undefined) durable.within ??= within;
   if (known && started) return;
+  const { digests } = update.children ?? {};
+  if (digests && step.call?.digests && !areDigestsEqual(step.call.digests, digests))
+    step.call.digests = digests;
   if (has(state, 'stepProtocol') && isFirst) durable.recordedIn = job.topic.name;
   if (phase === 'kept' && job.flow.job) {
     job.flow.job.calls = [...job.flow.job.calls.filter((each) => each !== step), step];

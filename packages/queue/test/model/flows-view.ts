@@ -48,7 +48,8 @@ export function listFlows(flows: StoredFlows): ListedFlow[] {
         flows.child(flow.number, position, index),
       );
       const result = flows.result(flow.number, position);
-      return { ...step, position, durable: shared, result, listed };
+      const digests = flows.childDigests(flow.number, position);
+      return { ...step, position, durable: shared, result, listed, ...(digests && { digests }) };
     }),
   }));
 }
@@ -111,6 +112,9 @@ function describeCall(state: ReferenceState, step: CallStep): FlowStep {
     topic: call.topic,
     published,
     ...(call.settle && { settle: true }),
+    ...(call.digests && {
+      digests: { ordered: call.digests.ordered, unordered: call.digests.unordered },
+    }),
   };
   const hasFailed = (status === 'dead' || status === 'removed') && published === call.total;
   const failed = hasFailed ? (!call.settle && call.firstRemoved) || call.dead[0] : undefined;
@@ -205,6 +209,7 @@ export function flowsViewOf(state: ReferenceState): StoredFlows {
       const child = step?.call?.children[index];
       return child?.parent && describeChild(state, child.parent, child);
     },
+    childDigests: (flow, position) => stepAt(flow, position)?.call?.digests?.each,
     result: (flow, position) => stepAt(flow, position)?.result,
     unreadSignals: (flow) =>
       (state.flows.get(flow)?.job?.queues ?? []).flatMap(({ name, unread }) =>

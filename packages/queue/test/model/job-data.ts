@@ -29,6 +29,7 @@ function sizeOfStep(step: ModelStep): number {
     overhead +
     children +
     sizeOfAll([durable?.thrownAfter]) +
+    (step.call?.digests?.each.length ?? 0) +
     sizeOfAll([name, reason, kept, result, durable?.error, ...spares, ...reasons])
   );
 }

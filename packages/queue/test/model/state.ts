@@ -1,3 +1,4 @@
+import type { NewChildren } from '../../src/commands/step-update.ts';
 import type { BudgetLimits } from '../../src/limits.ts';
 import type { JobId } from '../../src/message/job-fields.ts';
 import type { NewMessage } from '../../src/message/message.ts';
@@ -195,6 +196,7 @@ export interface ModelCall {
   readonly topic: string;
   readonly total: number;
   readonly settle: boolean;
+  digests: NewChildren['digests'];
   readonly children: ModelStep[];
   /** The dead children, in the order in which they died. */
   dead: ModelStep[];

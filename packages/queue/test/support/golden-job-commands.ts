@@ -682,6 +682,32 @@ const version28: Row[] = [
     },
   ],
   [
+    'record-steps with the digests of children',
+    `01 29 0000 ${LEASE_HEX} 01000000 00 01000000 61 04 02 01000000 75 01000000 00 09000000 01 01000000 6f 01000000 75 09000000 313233343536373839 00`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [
+        {
+          name: 'a',
+          kind: 'calls',
+          children: {
+            topic: 'u',
+            total: 1,
+            settle: false,
+            largestBytes: 9,
+            digests: {
+              ordered: 'o',
+              unordered: 'u',
+              each: Buffer.from('123456789'),
+              replace: true,
+            },
+          },
+        },
+      ],
+    },
+  ],
+  [
     'accept-changes',
     '01 34 0000 01000000 74 0200000000000000 01000000 00 0300000000000000 01000000 61 02000000 7b7d',
     {

@@ -54,6 +54,12 @@ type DurableCall =
   | ({
       readonly callMany: string;
       readonly count: number;
+      /** Replaces the indexes, in the bodies and as the keys of `others`. */
+      readonly values?: number[];
+      /** Adds a field to each body that its child ignores, like a timestamp. */
+      readonly stamp?: string;
+      /** Sets the option `identity` to the body without its `stamp`. */
+      readonly identifies?: true;
       readonly settle?: true;
       readonly do?: Program;
       readonly others?: Record<number, Program>;

@@ -235,7 +235,8 @@ export class ScenarioRun {
     }
     if ('accept' in action) {
       const { topic, id } = this.#job(action.accept);
-      const { changed } = await this.#client.jobs.accept({ topic, ids: [id] });
+      const { matchByPosition } = action;
+      const { changed } = await this.#client.jobs.accept({ topic, ids: [id], matchByPosition });
       return compare('accepted jobs', changed, action.changed ?? 1);
     }
     if ('cancel' in action)

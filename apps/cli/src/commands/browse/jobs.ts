@@ -220,6 +220,7 @@ async function warnOfLosses({ io, client, call }: Session, preview: BulkResult):
 interface AcceptOptions extends ChangeOptions {
   readonly state?: AcceptJobsOptions['state'];
   readonly difference?: string;
+  readonly matchByPosition?: boolean;
   readonly max?: number;
   readonly rate?: number;
 }
@@ -237,6 +238,10 @@ function addAccept(jobs: RrmqCommand): void {
       '--difference <id>',
       'Only accept this difference, whose ID the preview shows (default: all)',
       parseText,
+    )
+    .option(
+      '--match-by-position',
+      'Also accept other bodies in a callMany, and give each the result of the child at its position',
     );
   addFilters(addAllTopics(command))
     .option('--max <n>', 'Maximum number of jobs (default: all)', parseInteger(1, 1e12))
@@ -250,6 +255,9 @@ handler has not repeated, and asks for confirmation. Each job then skips those
 calls unless the handler still makes them. A finished step never runs again
 under its own name, but a renamed step does, and the winner of a native race can
 change. Jobs that have died of their conflict are also redriven.
+
+If a deploy has changed the form of the bodies of a callMany, but not their
+number or order, add --match-by-position.
 
 Other conflicts, such as another kind of step under a recorded name, cannot be
 accepted. The command explains them, accepts the other jobs, and exits with code
@@ -271,7 +279,7 @@ async function accept(
   options: AcceptOptions,
 ): Promise<void> {
   const { io, client } = session;
-  const { state, difference, max, rate, yes } = options;
+  const { state, difference, matchByPosition, max, rate, yes } = options;
   const isDryRun = options.dryRun === true;
   const pace = { max, ratePerSecond: rate && Math.floor(rate) };
   const selection = defined({ ...select(session, topic, ids, options), ...pace, state });
@@ -285,7 +293,11 @@ async function accept(
     run(step, preview) {
       // Another deploy can change the difference of a job while the command waits for an answer.
       const differences = chosen ?? (preview && listPreviewed(preview));
-      return client.jobs.accept({ ...step, ...selection, ...defined({ differences }) });
+      return client.jobs.accept({
+        ...step,
+        ...selection,
+        ...defined({ differences, matchByPosition }),
+      });
     },
     describe: (found) =>
       `the changed steps of ${formatQuantity(found, 'job')} in ${describeScope(topic)}`,

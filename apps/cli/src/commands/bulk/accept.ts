@@ -11,6 +11,8 @@ const REDRIVE = 'If a job has died of this conflict, redrive it afterward.';
 const RESTORE = `deploy code that makes the recorded calls again. ${REDRIVE}`;
 
 const OBSTACLES: Readonly<Record<Exclude<ConflictGroup['kind'], 'missing-calls'>, string>> = {
+  'other-bodies':
+    'the handler passes other bodies to callMany. If a deploy has changed only their form, so that each body stands for the same work as the earlier one at its position, add --match-by-position.',
   'step-kind': `the handler uses a recorded name for another kind of step. Roll back that change, or give the new step another name, which you can then accept. ${REDRIVE}`,
   'race-winner': `the handler lacks the recorded winner of a race. To continue, ${RESTORE}`,
   children: `the handler passes another number of bodies or another topic to callMany. To continue, ${RESTORE}`,
@@ -23,11 +25,14 @@ const OBSTACLES: Readonly<Record<Exclude<ConflictGroup['kind'], 'missing-calls'>
 const CONSEQUENCES =
   'Each of these calls is skipped unless the handler still makes it, in which case it gets its recorded result. A renamed step will run again under its new name, and the winner of a native race, such as Promise.race, can change.';
 
+const POSITION_CONSEQUENCES =
+  'Each of these bodies gets the result of the child at its position, and no child runs again. If the handler now selects other items or has another order, it gets wrong results.';
+
 const countJobs = (groups: readonly ConflictGroup[]): number =>
   groups.reduce((sum, { jobs }) => sum + jobs, 0);
 
 const listAcceptable = ({ conflicts = [] }: BulkResult): ConflictGroup[] =>
-  conflicts.filter(({ kind }) => kind === 'missing-calls');
+  conflicts.filter(({ calls }) => calls !== undefined);
 
 /** Returns the differences that a preview has shown, unless it had too many to list them all. */
 export function listPreviewed(preview: BulkResult): string[] | undefined {
@@ -40,6 +45,11 @@ const describeExample = ({ topic, messageId }: ConflictGroup): string =>
 
 function describeCalls(group: ConflictGroup): string[] {
   const { id, jobs, calls = [], total = 0 } = group;
+  if (group.kind === 'other-bodies')
+    return [
+      `Difference ${id}: the handler passes other bodies to this call of ${formatQuantity(jobs, 'job')}, ${describeExample(group)}:`,
+      ...calls.map(({ name, kind }) => `  ${kind} ${JSON.stringify(name)} (matched by position)`),
+    ].map((line) => onOneLine(line));
   const unlisted = total - calls.length;
   return [
     `Difference ${id}: the handler has not repeated these recorded calls of ${formatQuantity(jobs, 'job')}, ${describeExample(group)}:`,
@@ -56,10 +66,12 @@ export function showConflicts({ io }: Session, preview: BulkResult): void {
   const { changed, wouldRedrive = 0, conflicts = [] } = preview;
   const groups = listAcceptable(preview);
   const unlisted = changed - countJobs(groups);
+  const positioned = groups.filter(({ kind }) => kind === 'other-bodies');
   const notes = [
     unlisted > 0 &&
       `The differences of ${formatQuantity(unlisted, 'more job')} are not listed, but will be accepted too. To accept only listed ones, pass --difference.`,
-    changed > 0 && CONSEQUENCES,
+    changed > countJobs(positioned) && CONSEQUENCES,
+    positioned.length > 0 && POSITION_CONSEQUENCES,
     wouldRedrive > 0 &&
       `${formatQuantity(wouldRedrive, 'job')} died of the conflict, and will be redriven.`,
   ];
@@ -67,7 +79,7 @@ export function showConflicts({ io }: Session, preview: BulkResult): void {
   for (const line of [...groups.flatMap(describeCalls), ...paragraphs])
     io.stderr.write(`${line}\n`);
   for (const group of conflicts) {
-    if (group.kind === 'missing-calls') continue;
+    if (group.kind === 'missing-calls' || groups.includes(group)) continue;
     const jobs = `${formatQuantity(group.jobs, 'job')}, ${describeExample(group)},`;
     warn(io, `${jobs} cannot be accepted, because ${OBSTACLES[group.kind]}`);
   }

@@ -284,27 +284,27 @@ export class Delivery<Body = unknown, Result = unknown> {
   /**
    * Publishes one child job for each of up to 100,000 bodies, exactly once, and returns their results in the same order.
    * The call counts as one step. Rejects with `JobFailed` as soon as a child fails. A resumed handler must pass the same
-   * bodies, so compute them from the job's body or from the result of a step.
+   * bodies, in any order. Compute them in a step, or set `identity` if they contain a timestamp.
    */
   callMany<Target extends TopicTarget>(
     name: string,
     topic: Target,
     bodies: readonly InputOf<Target>[],
-    options?: CallManyOptions & { readonly settle?: false | undefined },
+    options?: CallManyOptions<InputOf<Target>> & { readonly settle?: false | undefined },
   ): Promise<ResultOf<Target>[]>;
   /** Waits for every child, and returns the outcomes in order. The `reason` of a failed child is a `JobFailed`. */
   callMany<Target extends TopicTarget>(
     name: string,
     topic: Target,
     bodies: readonly InputOf<Target>[],
-    options: CallManyOptions & { readonly settle: true },
+    options: CallManyOptions<InputOf<Target>> & { readonly settle: true },
   ): Promise<PromiseSettledResult<ResultOf<Target>>[]>;
   /** Returns the outcomes of the children with `settle`, and otherwise their results. */
   callMany<Target extends TopicTarget>(
     name: string,
     topic: Target,
     bodies: readonly InputOf<Target>[],
-    options: CallManyOptions,
+    options: CallManyOptions<InputOf<Target>>,
   ): Promise<ResultOf<Target>[] | PromiseSettledResult<ResultOf<Target>>[]>;
   callMany(
     name: string,

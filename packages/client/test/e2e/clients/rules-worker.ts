@@ -275,10 +275,11 @@ function callMany(op: Having<'callMany'>, scope: Scope): unknown {
   const { callMany: name, key, priority, attributes } = op;
   const job = getDelivery(scope);
   const topic = scope.worker.prefix + (op.topic ?? 'child');
-  const options = { key, priority, attributes, inherit: op.inherits };
-  const bodies = Array.from(
-    { length: op.count },
-    (_, value): Program => op.others?.[value] ?? { effect: name, do: op.do ?? { value } },
+  const identity = op.identifies && ((body: unknown) => ({ ...(body as object), stamp: null }));
+  const options = { key, priority, attributes, identity, inherit: op.inherits };
+  const values = op.values ?? Array.from({ length: op.count }, (_, index) => index);
+  const bodies = values.map(
+    (value) => op.others?.[value] ?? { effect: name, do: op.do ?? { value }, stamp: op.stamp },
   );
   if (op.settle === undefined) return job.callMany(name, topic, bodies, options);
   return job

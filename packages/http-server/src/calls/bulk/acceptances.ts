@@ -7,21 +7,26 @@ import { getJobId } from '../../json/job-ids.ts';
 import { type Conflict, findConflict } from '../../selecting/conflicts.ts';
 import { filterTime } from '../../selecting/filters.ts';
 
-/** Leaves out the position, so that the differences that look the same to an operator are one group. */
+type Selection = Pick<BulkBody, 'ids' | 'differences' | 'matchByPosition'>;
+
+/** Leaves out the position and the digests, so that the differences that look the same to an operator are one group. */
 function toGroupId({ kind, difference }: Conflict): string {
   if (difference === undefined) return kind;
   const calls = difference.calls.map((call) => [call.name, call.kind]);
-  return hash('sha256', JSON.stringify([difference.total, calls])).slice(0, 16);
+  const extent = difference.kind === 'missing-calls' ? difference.total : kind;
+  return hash('sha256', JSON.stringify([extent, calls])).slice(0, 16);
 }
 
 /** Returns the conflict of a job, unless the operation leaves the job out. */
 export function selectConflict(
   queue: QueueView,
-  { ids, differences, startedAt }: Pick<BulkBody, 'ids' | 'differences'> & { startedAt: number },
+  { ids, differences, matchByPosition, startedAt }: Selection & { startedAt: number },
   peeked: PeekedMessage,
   { source, holder }: { readonly source: TopicView; readonly holder: TopicView },
 ): Conflict | undefined {
-  const conflict = findConflict(queue, peeked, source, holder.number);
+  const found = findConflict(queue, peeked, source, holder.number);
+  const lacksOption = found?.kind === 'other-bodies' && matchByPosition !== true;
+  const conflict = lacksOption ? { ...found, difference: undefined } : found;
   // The preview has shown neither a later conflict nor the redrive of a job that has died since.
   if (conflict === undefined || Math.max(conflict.since, filterTime(peeked)) > startedAt)
     return undefined;
@@ -58,7 +63,8 @@ export class Acceptances {
       jobs: 1,
       topic: this.#source.name,
       messageId: getJobId(this.#holder.number, message),
-      ...(difference && { total: difference.total, calls: difference.calls }),
+      ...(difference?.kind === 'missing-calls' && { total: difference.total }),
+      ...(difference && { calls: difference.calls }),
     });
   }
 

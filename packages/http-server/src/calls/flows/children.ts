@@ -72,7 +72,7 @@ const findCall = (
 
 function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Reply {
   const { flows } = call.node.queue;
-  const { stepName, onlyFailed, pageCursor } = query;
+  const { stepName, onlyFailed, withDigests, pageCursor } = query;
   if (stepName === undefined)
     return invalidParameter(
       'The query parameter "step" is required. Set it to the name of a "calls" step.',
@@ -109,5 +109,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
     bytes += fields.length + (result?.length ?? 0);
   }
   const cursor = index < published ? `"${index}"` : 'null';
-  return jsonTextReply(200, `{"children":[${texts.join(',')}],"nextCursor":${cursor}}`);
+  const digests = withDigests === 'true' ? flows.childDigests(flow, position) : undefined;
+  const members = digests === undefined ? '' : `,"digests":"${digests.toString('base64')}"`;
+  return jsonTextReply(200, `{"children":[${texts.join(',')}]${members},"nextCursor":${cursor}}`);
 }

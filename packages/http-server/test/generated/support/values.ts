@@ -193,10 +193,10 @@ export class Values {
     const record = fc.record(Object.fromEntries(fields), { noNullPrototype: true });
     if (all.includes('reopen'))
       return fc.tuple(record, fc.nat(STEP_FORMS.length)).map((each) => withValidForm(...each));
-    // Only `accept` takes this field, so it would make most other bulk requests invalid.
+    // Only `accept` takes these fields, so they would make most other bulk requests invalid.
     if (all.includes('action') && all.includes('differences'))
-      return record.map(({ differences, ...body }) =>
-        body['action'] === 'accept' ? { ...body, differences } : body,
+      return record.map(({ differences, matchByPosition, ...body }) =>
+        body['action'] === 'accept' ? { ...body, differences, matchByPosition } : body,
       );
     if (group.length === 0) return record;
     return fc

@@ -155,6 +155,7 @@ class AsyncJob(BaseJob[Body]):
         *more: Iterable[Any],
         return_exceptions: bool = False,
         inherit: bool = False,
+        identity: Callable[..., object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Any]: ...
     @overload
@@ -166,6 +167,7 @@ class AsyncJob(BaseJob[Body]):
         *,
         return_exceptions: Literal[False] = False,
         inherit: bool = False,
+        identity: Callable[[T], object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Result]: ...
     @overload
@@ -177,6 +179,7 @@ class AsyncJob(BaseJob[Body]):
         *,
         return_exceptions: bool,
         inherit: bool = False,
+        identity: Callable[[T], object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Result | JobFailed]: ...
     async def call_many(
@@ -187,11 +190,18 @@ class AsyncJob(BaseJob[Body]):
         *more: Any,
         return_exceptions: bool = False,
         inherit: bool = False,
+        identity: Callable[..., object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Any]:
         """Works like `Job.call_many`. Canceling the calling task does not cancel the children."""
         children = describe_children(
-            name, topic, (bodies, *more), options, inherit=inherit, return_exceptions=return_exceptions
+            name,
+            topic,
+            (bodies, *more),
+            options,
+            inherit=inherit,
+            return_exceptions=return_exceptions,
+            identity=identity,
         )
         return await self._durable().call_many(children)
 

@@ -167,6 +167,7 @@ class Job(BaseJob[Body]):
         *more: Iterable[Any],
         return_exceptions: bool = False,
         inherit: bool = False,
+        identity: Callable[..., object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Any]: ...
     @overload
@@ -178,6 +179,7 @@ class Job(BaseJob[Body]):
         *,
         return_exceptions: Literal[False] = False,
         inherit: bool = False,
+        identity: Callable[[T], object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Result]: ...
     @overload
@@ -189,6 +191,7 @@ class Job(BaseJob[Body]):
         *,
         return_exceptions: bool,
         inherit: bool = False,
+        identity: Callable[[T], object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Result | JobFailed]: ...
     def call_many(
@@ -199,6 +202,7 @@ class Job(BaseJob[Body]):
         *more: Any,
         return_exceptions: bool = False,
         inherit: bool = False,
+        identity: Callable[..., object] | None = None,
         **options: Unpack[ChildOptions],
     ) -> list[Any]:
         """Runs up to 100,000 child jobs in parallel, as one step, and returns their results in order.
@@ -206,15 +210,22 @@ class Job(BaseJob[Body]):
         With a task in place of the topic, it works like `map`, and takes one iterable for each parameter.
         They must have the same length, except for `itertools.repeat`, `cycle` and `count`.
 
-        A resumed handler must pass the same bodies in the same order, so compute them from the job's body or
-        from the result of a step. A set is refused, so pass `sorted(ids)`.
+        A resumed handler must pass the same bodies, in any order, so compute them from the job's body or in
+        a step. If they contain a timestamp or a signed URL, pass `identity`. That function takes a body, or
+        the arguments of a task, and returns the JSON value that identifies the child, such as an ID.
 
         The first child that fails permanently raises `JobFailed`. With `return_exceptions`, the call waits
         for every child, and returns a `JobFailed` in place of each missing result. `inherit` works as in
         `call`.
         """
         children = describe_children(
-            name, topic, (bodies, *more), options, inherit=inherit, return_exceptions=return_exceptions
+            name,
+            topic,
+            (bodies, *more),
+            options,
+            inherit=inherit,
+            return_exceptions=return_exceptions,
+            identity=identity,
         )
         return self._durable().call_many(children)
 

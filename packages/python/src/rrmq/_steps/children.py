@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
+from itertools import repeat
 from typing import Any, NamedTuple
 
 from .._common.call_shapes import NO_BODY, refuse_extra
@@ -13,10 +14,50 @@ from .._messages.codec import CHILD_FIELDS, ChildOptions, Message, TopicCodec, c
 from .._messages.validation import check_message, check_size
 from .._publishing.producer import TopicRef, to_codec
 from .._publishing.task_ref import to_child_task, zip_arguments
+from .child_digests import ChildDigests, digest_message, distinguish
 from .journal import Step
 
 # A request must also have room for the lease token and the names of the step and the topic.
 MESSAGE_BYTES_MAX = BODY_BYTES_MAX - 2048
+# Encodes an identity like a body without a schema.
+_IDENTITY_CODEC = TopicCodec("identity")
+
+
+class TaskCall(Message[Any]):
+    """The message that calls a task, with the arguments for the option `identity`."""
+
+    def __init__(self, message: Message[Any], args: tuple[object, ...]) -> None:
+        self.body, self.options, self.args = message.body, message.options, args
+
+
+class Matching:
+    """Collects the digests by which a resumed `job.call_many` finds the child of each body."""
+
+    def __init__(self, identity: Callable[..., object] | None, is_from_set: bool) -> None:
+        self.identity = identity
+        self.is_from_set = is_from_set
+        self._digests: list[str] = []
+        self._options: list[Mapping[str, Any]] = []
+
+    def add(self, given: object, message: bytes) -> None:
+        body, options = (given.body, given.options) if isinstance(given, Message) else (given, {})
+        if self.identity is None:
+            is_task = isinstance(given, TaskCall)
+            source = {"args": given.args} if isinstance(given, TaskCall) else body
+            self._digests.append(digest_message(message, source, is_task=is_task))
+            # The options of a task follow from its arguments.
+            self._options.append({} if is_task else options)
+            return
+        value = self.identity(*given.args) if isinstance(given, TaskCall) else self.identity(body)
+        # A missing return statement would make all children equal, so that they match by position.
+        if value is None:
+            raise TypeError(
+                f"identity returned None for child {len(self._digests)}. Return a value such as an ID."
+            )
+        self._digests.append(digest_message(_IDENTITY_CODEC.encode(value, {}), value))
+
+    def finish(self) -> ChildDigests:
+        return ChildDigests(self._digests if self.identity else distinguish(self._digests, self._options))
 
 
 class Children(NamedTuple):
@@ -30,6 +71,7 @@ class Children(NamedTuple):
     options: Mapping[str, object]
     inherit: bool
     return_exceptions: bool = False
+    matching: Matching | None = None
 
     def check(self) -> TopicCodec:
         """Checks everything but the bodies, and returns the codec of the children's topic."""
@@ -37,6 +79,9 @@ class Children(NamedTuple):
         for name in ("inherit", "return_exceptions"):
             if not isinstance(value := getattr(self, name), bool):
                 raise TypeError(f"{name} must be True or False, but it is {value!r}.")
+        identity = self.matching and self.matching.identity
+        if identity is not None and not callable(identity):
+            raise TypeError(f"identity must be a function, but it is {identity!r}.")
         to_request(self.options, CHILD_FIELDS)
         return to_codec(self.topic)
 
@@ -76,32 +121,29 @@ def describe_children(
     *,
     inherit: bool,
     return_exceptions: bool,
+    identity: Callable[..., object] | None,
 ) -> Children:
     """Parses the arguments of `job.call_many`. `columns` has the bodies, or the values of each parameter."""
+    is_from_set = any(isinstance(column, set | frozenset) for column in columns)
+    matching = Matching(identity, is_from_set)
     if not (given := to_child_task(topic)):
         refuse_extra(columns[1:], "job.call_many(step_name, topic, [data, data])")
-        check = partial(_check_bodies, columns[0], options)
-        return Children(name, topic, check, columns[0], options, inherit, return_exceptions)
+        check = partial(check_many, columns[0], options)
+        return Children(name, topic, check, columns[0], options, inherit, return_exceptions, matching)
     task = given.using(**options)
     for column in columns:
         check_many(column, task._overrides)
-    calls = (task._to_child(args, {}) for args in zip_arguments(columns, "job.call_many()"))
-    check = partial(_refuse_sets, *columns)
-    return Children(name, task._topic_name, check, calls, {}, inherit, return_exceptions)
+    calls = (TaskCall(task._to_child(args, {}), args) for args in zip_arguments(columns, "job.call_many()"))
+    check = partial(_check_pairing, columns)
+    return Children(name, task._topic_name, check, calls, {}, inherit, return_exceptions, matching)
 
 
-def _check_bodies(bodies: Iterable[object], options: ChildOptions) -> None:
-    check_many(bodies, options)
-    _refuse_sets(bodies)
-
-
-def _refuse_sets(*columns: Iterable[object]) -> None:
-    """The cluster knows each child only by its index, so another order would mismatch the results."""
-    if any(isinstance(column, set | frozenset) for column in columns):
+def _check_pairing(columns: tuple[Iterable[object], ...]) -> None:
+    sets = {id(each) for each in columns if isinstance(each, set | frozenset)}
+    if sets and len({id(each) for each in columns if not isinstance(each, repeat)}) > 1:
         raise TypeError(
-            "job.call_many() does not accept a set, because its order can change when another process "
-            "resumes the job. Pass a sorted list instead, such as sorted(ids). A job that has already made "
-            "this call with a set needs its former order, so read the changelog before you retry it."
+            "job.call_many() cannot pair a set with another iterable, because the order of a set can change "
+            "when another process resumes the job. Pass a sorted list instead, such as sorted(ids)."
         )
 
 

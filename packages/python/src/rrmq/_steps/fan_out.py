@@ -4,8 +4,9 @@ from typing import Any
 
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.json import Json
-from .._errors import JobFailed, Reject
+from .._errors import JobFailed, Reject, RrmqError
 from .._messages.codec import count_fitting
+from .child_digests import ChildDigests
 from .journal import Step
 
 # The pause after a full or paused topic has refused a page. It doubles until the topic takes a child.
@@ -16,8 +17,14 @@ PAUSE_SECONDS_MAX = 2.0
 class FanOut:
     """The handler's thread creates it, and takes its results. In between, the background loop owns it."""
 
-    def __init__(self, messages: list[bytes]) -> None:
+    def __init__(self, messages: list[bytes], digests: ChildDigests, *, is_from_set: bool) -> None:
         self.messages = messages
+        self.digests = digests
+        self.is_from_set = is_from_set
+        # Whether the step has the same bodies in another order, which `arrange` has yet to apply.
+        self.is_reordered = False
+        # The index of each body's child, unless they are the same.
+        self._indexes: list[int] | None = None
         self.total = len(messages)
         self.published = 0
         # When a refused page is sent again, or 0.
@@ -30,6 +37,19 @@ class FanOut:
     @property
     def is_published(self) -> bool:
         return self.published >= self.total
+
+    def arrange(self, recorded: str) -> None:
+        """Moves each message to the index of its child, given the recorded digests."""
+        if (indexes := self.digests.find_children(recorded)) is None:
+            raise RrmqError("Another run has changed the steps of the job.", "lease-lost")
+        if self.messages:
+            self.messages = [message for _, message in sorted(zip(indexes, self.messages, strict=True))]
+        self._indexes, self.is_reordered = indexes, False
+
+    def take_results(self) -> list[Any]:
+        """Returns the results in the order of the handler's bodies, and forgets them."""
+        results, self.results = self.results, []
+        return results if self._indexes is None else [results[index] for index in self._indexes]
 
     def list_page(self) -> list[bytes]:
         page = self.messages[self.published : self.published + MESSAGES_PER_CALL_MAX]

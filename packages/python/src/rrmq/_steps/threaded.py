@@ -67,7 +67,8 @@ class ThreadCaller(Caller):
 
     def call_many(self, children: Children) -> list[Any]:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        if not (call := self._create_fan_out(children, inbox.put)):
+        call = self._create_fan_out(children, inbox.put)
+        if call.fan_out and not call.fan_out.total and block_on(self._is_unrecorded(call)):
             return []
         with self._calling(call):
             if not isinstance(reply := inbox.get(), Split):

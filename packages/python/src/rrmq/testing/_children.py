@@ -13,6 +13,8 @@ class StoredFanOut:
         self._steps = steps
         self._step = step
         self._counts: Json = step["children"]
+        # The step lists only the digests of the whole call.
+        self.digests: str = self._counts["digests"].pop("each")
         self._first_failed: Json | None = None
         self._ended = self._result_bytes = 0
 

@@ -1,18 +1,20 @@
 // The stored fields of a `calls` step and of its children. See `docs/internals/queue-rules.md#calls-with-many-children`.
 import {
   BOOLEAN,
+  FIELD,
   TEXT,
   U32,
   U64,
   maybe,
   oneOf,
   struct,
+  textWithin,
   u32Within,
   where,
 } from '../../bytes/layout.ts';
-import { CHILDREN_MAX } from '../../limits.ts';
+import { CHILDREN_MAX, CHILD_DIGEST_BYTES } from '../../limits.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
-import type { ChildCounts } from '../../views/job-view.ts';
+import type { CallDigests, ChildCounts } from '../../views/job-view.ts';
 
 /** The state of a `calls` step. It has a fixed size, so a child's outcome costs the same at any width. */
 export interface CallRow {
@@ -97,6 +99,16 @@ export const CALL_ROW = where(
     thrown: oneOf(['nothing', 'child', 'unrelated']),
   }),
   ({ published, total }) => published <= total,
+);
+
+const DIGEST = textWithin(1, 64);
+export const CALL_DIGESTS = { ordered: DIGEST, unordered: DIGEST };
+export const STORED_CALL_DIGESTS = struct<CallDigests>(CALL_DIGESTS);
+
+/** The concatenated digests of the children of one step. */
+export const CHILD_DIGESTS = where(
+  FIELD,
+  ({ length }) => length > 0 && length <= CHILDREN_MAX * CHILD_DIGEST_BYTES,
 );
 
 export const CHILD_PARTS = {

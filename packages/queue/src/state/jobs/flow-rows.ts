@@ -31,14 +31,23 @@ import {
 import { ATTRIBUTES } from '../../message/attributes.ts';
 import { JOB_ID, SHORT_NAME, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
-import type { Flow, FlowIdentity, FlowState, FlowStep, StepPhase } from '../../views/job-view.ts';
+import type {
+  CallDigests,
+  Flow,
+  FlowIdentity,
+  FlowState,
+  FlowStep,
+  StepPhase,
+} from '../../views/job-view.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import {
   CALL_ROW,
   CHILD_COUNTS,
+  CHILD_DIGESTS,
   CHILD_PARTS,
   type CallRow,
   type ChildParts,
+  STORED_CALL_DIGESTS,
 } from './child-rows.ts';
 import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
 import { FLOW_SIZE } from './job-data.ts';
@@ -249,6 +258,8 @@ export function phaseOfStatus(status: StepStatus): StepPhase {
 interface StepParts
   extends ChildParts, Pick<FlowStep, 'original' | 'queue' | 'largeResultBytes' | 'resultDropped'> {
   readonly call?: CallRow | undefined;
+  /** Set if a `calls` step has a `StepPart.digests` row. */
+  readonly digests?: CallDigests | undefined;
   readonly output?: StepOutput | undefined;
   readonly durable?: DurableRow;
   /** The task that ends a sleep, a backoff or a wait for a signal. An overdue step has none while it is held. */
@@ -400,6 +411,7 @@ const STORED_STEP = extended<StepFields, StepParts>(STEP_FIELDS, [
   { bit: 9, fields: { awaitsKey: CHILD_PARTS.awaitsKey } },
   { bit: 10, fields: { deadLinks: CHILD_PARTS.deadLinks } },
   { bit: 11, fields: { settledAs: CHILD_PARTS.settledAs } },
+  { bit: 12, fields: { digests: STORED_CALL_DIGESTS } },
 ]);
 
 export const STEP_ROW: Layout<StepRow> = {
@@ -435,7 +447,7 @@ export const FLOW_IDENTITY = flagged<FlowIdentity>({
 });
 
 /**
- * The last byte of the key of a `flowStep` row. `step`, `result` and `spares` have the position of their step.
+ * The last byte of the key of a `flowStep` row. `step`, `result`, `spares` and `digests` have the position of their step.
  * `outputPage` and `unread` are numbered from 1. The other parts describe the flow, and have the position 0.
  */
 export const StepPart = {
@@ -450,6 +462,7 @@ export const StepPart = {
   inbox: 8,
   unread: 9,
   size: 10,
+  digests: 11,
 } as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
@@ -463,6 +476,7 @@ const PART_LAYOUTS: readonly Layout<unknown>[] = [
   INBOX,
   RESULT,
   FLOW_SIZE,
+  CHILD_DIGESTS,
 ];
 
 /** Decodes a `flowStep` row. Returns `undefined` for a valid row that does not hold a step. */

@@ -131,7 +131,8 @@ function describeCall(
 ): FlowStep {
   const { topic, total, published, completed, dead, removed, settle } = row.call;
   const counts = { total, published, completed, failed: dead + removed };
-  const children = { topic, ...counts, ...(settle && { settle }) };
+  const { digests } = row;
+  const children = { topic, ...counts, ...(settle && { settle }), ...(digests && { digests }) };
   const failedIndex = findFailedIndex(row);
   const child = failedIndex === undefined ? undefined : stepOf(state, toChildId(id, failedIndex));
   if (failedIndex !== undefined && child !== undefined)

@@ -20,6 +20,7 @@ import { ensure } from '../../store/store-map.ts';
 import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
 import { Decoded, OrderedRows, type Rows } from '../persistence/rows.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
+import { CHILD_DIGESTS } from './child-rows.ts';
 import { INBOX, type Inbox, SPARES } from './durable-rows.ts';
 import {
   FLOW_IDENTITY,
@@ -47,6 +48,7 @@ import {
   STEP_OVERHEAD_BYTES,
   type Share,
   addShare,
+  sizeOfDigests,
   sizeOfSpares,
   sizeOfStep,
   sumShares,
@@ -384,10 +386,23 @@ export class Flows {
     this.deletePayloads(id, step);
   }
 
-  /** Deletes the result and the spare payloads of a step. */
+  /** Deletes the result, the spare payloads and the digests of a step. */
   deletePayloads(id: StepId, step: StepRow): void {
     if (step.hasResult) this.deleteResult(id);
     this.setSpares(id, step, []);
+    if (step.digests === undefined) return;
+    this.#charge(id, -sizeOfDigests(step));
+    this.#delete(this.#stepKey(id, StepPart.digests));
+  }
+
+  childDigests(id: StepId): Buffer | undefined {
+    return this.#rows.read(this.#stepKey(id, StepPart.digests), CHILD_DIGESTS);
+  }
+
+  /** Stores the digests of the children of a step. The caller must also set its `digests`. */
+  setChildDigests(id: StepId, each: Buffer, isNew: boolean): void {
+    this.#add(this.#stepKey(id, StepPart.digests), toBytes(CHILD_DIGESTS, each), isNew);
+    if (isNew) this.#charge(id, each.length);
   }
 
   result(id: StepId): Buffer | undefined {
@@ -534,7 +549,8 @@ export class Flows {
     for (const [position, step] of this.#withChildren(flow, steps)) {
       const id = { flow, position };
       const resultBytes = step.hasResult ? (step.largeResultBytes ?? this.result(id)?.length) : 0;
-      const payloadBytes = (resultBytes ?? 0) + sizeOfSpares(this.spares(id, step));
+      const payloadBytes =
+        (resultBytes ?? 0) + sizeOfSpares(this.spares(id, step)) + sizeOfDigests(step);
       shares = addShare(shares, step.topicNumber, sizeOfStep(position, step) + payloadBytes);
     }
     const [own] = steps;

@@ -3,6 +3,7 @@
 import { ByteReader } from '../../bytes/byte-reader.ts';
 import { byteLength } from '../../bytes/byte-writer.ts';
 import { U32, U64, listOf, oneOf, struct, u64From, where } from '../../bytes/layout.ts';
+import { CHILD_DIGEST_BYTES } from '../../limits.ts';
 import type { DeliveryHistory } from '../../message/delivery-history.ts';
 import { typedBytesOf } from '../../message/job-fields.ts';
 import type { Message } from '../../message/message.ts';
@@ -140,6 +141,14 @@ export function sizeOfStep(position: number, step: SizedStep): number {
 
 export const sizeOfSpares = (spares: readonly Buffer[]): number =>
   spares.reduce((sum, { length }) => sum + length, 0);
+
+interface DigestedStep {
+  readonly call?: { readonly total: number } | undefined;
+  readonly digests?: object | undefined;
+}
+
+export const sizeOfDigests = ({ call, digests }: DigestedStep): number =>
+  digests === undefined ? 0 : (call?.total ?? 0) * CHILD_DIGEST_BYTES;
 
 /** Smaller details do not count, so that an ordinary message need not be decoded when it is stored or removed. */
 export const DETAIL_BYTES_MIN = 512;
