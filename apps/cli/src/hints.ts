@@ -123,6 +123,7 @@ const fieldsByFlag: Readonly<Record<string, string>> = {
   '--for-key': 'exceptions',
   '--from-step': 'fromStep',
   '--idempotency-key': 'idempotencyKey',
+  '--include-answered': 'includeAnswered',
   '--key': 'key',
   '--lease': 'leaseMs',
   '--max-failures': 'maxFailures',

@@ -159,7 +159,7 @@ describe('a destructive call', () => {
   } satisfies Record<string, Call>;
   /** The options that select nothing. The test takes any new option for a filter. */
   const OPTIONAL =
-    'signal timeoutMs dryRun matchByPosition onProgress ratePerSecond to fromStep recordedReason';
+    'signal timeoutMs dryRun matchByPosition onProgress ratePerSecond to fromStep includeAnswered recordedReason';
 
   it.each(Object.entries(SELECTING))('refuses each undefined filter of %s', async (rule, call) => {
     const client = fixture().connect();

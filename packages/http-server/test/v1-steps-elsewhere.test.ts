@@ -30,6 +30,16 @@ async function start(step: object, settings: object, version: number): Promise<J
   return t;
 }
 
+it('remembers a child that the new topic has called through further redrives and moves', async () => {
+  await using t = await start(RUN, {}, 28);
+  await t.redrive({ to: 'repairs' });
+  expect(await visit(t, 'repairs', [CALL])).toBe(true);
+  await t.redrive({ to: 'failed' }, 'repairs');
+  expect(await visit(t, 'failed')).toBe(true);
+  await t.redrive({ to: 'repairs' }, 'failed');
+  expect(await visit(t, 'repairs')).toBe(false);
+});
+
 describe.each([27, 28])('the field stepsElsewhere at cluster version %i', (version) => {
   describe.each([RUN, CALL, SLEEP, SIGNAL])('for a step of the kind $kind', (step) => {
     const another = { ...step, name: 'another' };

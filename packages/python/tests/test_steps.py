@@ -191,7 +191,7 @@ def test_a_caught_child_failure_survives_a_redrive_of_the_child(
     id = topic.publish(1).id
     until(lambda: reasons)
     cluster.wait_for_state(topic.name, id, "waiting")
-    cluster.api("POST", f"topics/{target.name}/dead/redrive")
+    cluster.api("POST", f"topics/{target.name}/dead/redrive", includeAnswered=True)
     until(lambda: cluster.stats(target.name)["acked"])
     topic.signal(id, "go", "fallback")
     assert topic.wait_for(id, timeout=TIMEOUT) == "fallback"

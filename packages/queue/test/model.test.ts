@@ -7,6 +7,7 @@ import { type Step, newMemory, runStep } from './support/history.ts';
 import { brokenPromises } from './support/job-rules.ts';
 import { Life, type LifeEvent } from './support/life.ts';
 import { someAcceptedChanges } from './support/some-accepted-changes.ts';
+import { someAnsweredFailures } from './support/some-answered-failures.ts';
 import { someChildDigests } from './support/some-child-digests.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someLongHistories } from './support/some-completions.ts';
@@ -198,6 +199,13 @@ describe('the machine', () => {
       fc.oneof(
         someAcceptedChanges.map((steps) => [RAISE, ...steps]),
         withSmallBudget(someAcceptedChanges),
+      ),
+    ],
+    [
+      'any history with answered failures',
+      fc.oneof(
+        someAnsweredFailures.map((steps) => [RAISE, ...steps]),
+        withSmallBudget(someAnsweredFailures),
       ),
     ],
     ['any history with thrown errors', someThrownErrors.map((steps) => [RAISE, ...steps])],

@@ -23,6 +23,10 @@ describe('a topic record', () => {
       'has skipped some messages and is waiting',
       { ...redrive, moved: 1, left: 4, unvisited: 2, after: 6 },
     ],
+    [
+      'searches for answers',
+      { ...redrive, answers: { sequence: 2, path: [{ flow: 3, position: 4 }] } },
+    ],
     ['waits for a body', { ...redrive, waitsFor: 100 }],
     ['waits for an empty body', { ...redrive, ratePerSecond: undefined, waitsFor: 0 }],
   ])('keeps a redrive that %s', (_, task) => {

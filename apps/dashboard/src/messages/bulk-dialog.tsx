@@ -1,8 +1,9 @@
 // The dialog that counts the messages of a bulk action, asks for confirmation and runs the action in steps.
-import type { BulkProgress, BulkTotals } from '@rrmq/contract/internal';
+import { type BulkProgress, type BulkTotals, countAnswered } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, read, topicPath } from '../api.ts';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
+import { AnsweredChoice, withAnswered } from '../components/answered-jobs.tsx';
 import { CascadeNotice, DRY_RUN, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field, textOf, trimEdited } from '../components/forms.tsx';
 import { Problem, notify } from '../components/notices.tsx';
@@ -87,13 +88,15 @@ const COUNTING: Preview = { count: 0, isComplete: false };
 interface Request extends MessageSelection {
   readonly action: Action;
   readonly to?: string;
+  readonly includeAnswered?: true;
 }
 
 /** Counts the messages that a request would change, using dry runs. */
 function usePreview(topic: string, request: Request): Preview {
-  const { action, to, ...chosen } = request;
-  const [last, setLast] = useState<Preview & { readonly to?: string | undefined }>(COUNTING);
-  const setPreview = (preview: Preview) => setLast({ ...preview, to });
+  const { action, to, includeAnswered, ...chosen } = request;
+  const choices = JSON.stringify([to, includeAnswered]);
+  const [last, setLast] = useState<Preview & { readonly choices?: string }>(COUNTING);
+  const setPreview = (preview: Preview) => setLast({ ...preview, choices });
   useAsyncEffect(
     async (signal) => {
       if (to !== undefined) await pause(TYPING_PAUSE_MS, signal);
@@ -126,10 +129,10 @@ function usePreview(topic: string, request: Request): Preview {
         if (!signal.aborted) setPreview({ ...COUNTING, error });
       }
     },
-    [to],
+    [choices],
   );
-  // The user must not be able to confirm the counts of an earlier destination.
-  return last.to === to ? last : COUNTING;
+  // The user must not be able to confirm the counts of earlier choices.
+  return last.choices === choices ? last : COUNTING;
 }
 
 /** Describes the selection, such as `3 ready messages that match “x”`. The count is omitted until it is known. */
@@ -169,7 +172,7 @@ function describeSkips(verb: string, totals: BulkTotals): string[] {
   const { matched, changed, blocked, stranded = 0, refusal } = totals;
   const why = refusal === undefined ? 'their state has changed' : REFUSALS[refusal];
   const skips = [
-    [matched - changed - blocked, `because ${why}`],
+    [matched - changed - blocked - countAnswered(totals), `because ${why}`],
     [blocked - stranded, 'that must wait for another job'],
     [stranded, 'that depend on a job that was deleted or is not selected'],
   ] as const;
@@ -180,7 +183,8 @@ function describeSkips(verb: string, totals: BulkTotals): string[] {
 
 function resultOf(action: Action, totals: BulkTotals): string {
   const done = `${ACTIONS[action].done} ${plural(totals.changed, 'job')}.`;
-  return withCascade([done, ...describeSkips('Skipped', totals)].join(' '), totals);
+  const text = [done, ...describeSkips('Skipped', totals)].join(' ');
+  return withCascade(withAnswered(text, totals), totals);
 }
 
 /** Returns the state that an action selects in a list of all states. Scheduled messages run early only if they are chosen. */
@@ -197,7 +201,13 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
   const [done, setDone] = useState<BulkProgress | undefined>(undefined);
   const lifetime = useLifetime();
   const [to, setTo] = useState(topic);
-  const request = { action, ...chosen, ...(to && to !== topic && { to }) };
+  const [includeAnswered, setIncluded] = useState(false);
+  const request = {
+    action,
+    ...chosen,
+    ...(to && to !== topic && { to }),
+    ...(includeAnswered && { includeAnswered }),
+  };
   const preview = usePreview(topic, request);
   const skips = preview.counted ? describeSkips('This skips', preview.counted.totals) : [];
   const submit = async (form: FormData) => {
@@ -228,6 +238,11 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
     >
       <Count topic={topic} preview={preview} />
       {skips.length > 0 && <p class="banner warn">{skips.join(' ')}</p>}
+      <AnsweredChoice
+        preview={preview.counted?.totals}
+        isIncluded={includeAnswered}
+        onChange={done ? undefined : setIncluded}
+      />
       {preview.counted && <CascadeNotice result={preview.counted.totals} />}
       {action === 'reject' && preview.isComplete && (
         <RejectLosses rows={[{ topic, changed: preview.count }]} />

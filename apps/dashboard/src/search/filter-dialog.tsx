@@ -1,8 +1,9 @@
 // The dialog that previews and changes the jobs that match a filter, in one topic or in all topics.
-import type { BulkProgress } from '@rrmq/contract/internal';
+import { type BulkProgress, countAnswered } from '@rrmq/contract/internal';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { continueFrom, runBulk, startAfter } from '../bulk.ts';
+import { AnsweredChoice, withAnswered } from '../components/answered-jobs.tsx';
 import { CascadeNotice, withCascade } from '../components/cascade.tsx';
 import { NumberField } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, numberOf, textOf } from '../components/forms.tsx';
@@ -39,7 +40,10 @@ const TITLES = {
   reject: 'Reject jobs',
 };
 
-type Typed = Record<keyof TimeRange, string>;
+/** What the user has entered that changes the preview. */
+interface Typed extends Record<keyof TimeRange, string> {
+  readonly includeAnswered: boolean;
+}
 
 interface Preview {
   readonly typed?: Typed;
@@ -48,7 +52,11 @@ interface Preview {
   readonly error?: unknown;
 }
 
-function toOperation({ action, query }: FilterChange, range?: TimeRange) {
+function toOperation(
+  { action, query }: FilterChange,
+  { includeAnswered }: Typed,
+  range?: TimeRange,
+) {
   const { topic, search, since, until, reason, cause, key, attribute, waitsFor } = {
     ...query,
     ...range,
@@ -56,7 +64,8 @@ function toOperation({ action, query }: FilterChange, range?: TimeRange) {
   const filter = { since, until, reason, cause, key, attribute, waitsFor };
   const state = action === 'redrive' ? 'dead' : (query.state ?? 'all');
   const hasFilter = Object.values(filter).some((value) => value !== undefined);
-  return { topic, body: { action, state, search, ...(hasFilter && { filter }) } };
+  const optional = { ...(hasFilter && { filter }), ...(includeAnswered && { includeAnswered }) };
+  return { topic, body: { action, state, search, ...optional } };
 }
 
 function usePreview(change: FilterChange, typed: Typed): Preview {
@@ -66,7 +75,7 @@ function usePreview(change: FilterChange, typed: Typed): Preview {
       await pause(TYPING_PAUSE_MS, signal);
       try {
         const range = resolveRange(typed, change.query);
-        const operation = { ...toOperation(change, range), isDryRun: true };
+        const operation = { ...toOperation(change, typed, range), isDryRun: true };
         for await (const tally of runBulk(operation, signal)) setPreview({ typed, range, tally });
       } catch (error) {
         if (!signal.aborted) setPreview({ typed, error });
@@ -80,15 +89,17 @@ function usePreview(change: FilterChange, typed: Typed): Preview {
 
 function describeResult(action: FilterChange['action'], { totals }: BulkProgress): string {
   const topics = totals.topics.filter(({ changed }) => changed > 0).length;
-  const skipped = totals.matched - totals.changed - totals.blocked;
+  const skipped = totals.matched - totals.changed - totals.blocked - countAnswered(totals);
   const text = `${ACTIONS[action].done} ${plural(totals.changed, 'job')} in ${plural(topics, 'topic')}.`;
-  return withCascade(skipped > 0 ? `${text} Skipped ${formatCount(skipped)}.` : text, totals);
+  const counts = skipped > 0 ? `${text} Skipped ${formatCount(skipped)}.` : text;
+  return withCascade(withAnswered(counts, totals), totals);
 }
 
 export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange) {
   const { action, query } = change;
   const { label, meaning, verb, suffix } = ACTIONS[action];
-  const [typed, setTyped] = useState({
+  const [typed, setTyped] = useState<Typed>({
+    includeAnswered: false,
     since: formatTimeInput(query.since),
     until: formatTimeInput(query.until),
   });
@@ -99,7 +110,7 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
   const submit = async (form: FormData) => {
     let tally = done ?? startAfter(plan);
     setDone(tally);
-    const { topic, body } = toOperation(change, range);
+    const { topic, body } = toOperation(change, typed, range);
     const reason = textOf(form, 'reason');
     const steps = runBulk(
       {
@@ -121,7 +132,7 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
     noteChange();
     return undefined;
   };
-  const timeField = (name: keyof Typed, title: string, placeholder: string) => (
+  const timeField = (name: keyof TimeRange, title: string, placeholder: string) => (
     <Field label={title}>
       <input
         value={typed[name]}
@@ -165,6 +176,11 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
       )}
       {range && <Selection action={action} query={{ ...query, ...range }} />}
       {error === undefined ? <Plan action={action} plan={plan} /> : <Problem error={error} />}
+      <AnsweredChoice
+        preview={plan?.totals}
+        isIncluded={typed.includeAnswered}
+        onChange={done ? undefined : (includeAnswered) => setTyped({ ...typed, includeAnswered })}
+      />
       {change.outage && done === undefined && plan?.step.nextCursor === null && (
         <LeftOut
           {...change.outage}

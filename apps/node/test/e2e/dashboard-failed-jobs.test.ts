@@ -41,6 +41,30 @@ withBrowser('Finding a failed job in a browser', () => {
     expect(tab.errors).toEqual([]);
   });
 
+  it('skips a child whose failure its parent has handled, until the operator includes it', async () => {
+    await using embedded = await startConnected();
+    const { client, queue } = embedded;
+    const { url } = queue;
+    for (const topic of ['orders', 'shipments']) await client.topics.create(topic);
+    await client.topic('orders').publish('order');
+    const [{ token } = { token: '' }] = await receive(url, 'orders', {});
+    const steps = [{ name: 'ship', kind: 'call', message: { topic: 'shipments', body: 1 } }];
+    await v1(url, 'POST', 'topics/orders/steps', { token, steps });
+    const [child] = await receive(url, 'shipments', {});
+    await v1(url, 'POST', 'topics/shipments/reject', { tokens: [child?.token], reason: ERROR });
+    await v1(url, 'POST', 'topics/orders/ack', { tokens: [token] });
+
+    const page = `${url}/ui/#/topics/shipments/messages/${child?.id}`;
+    await using tab = await DashboardTab.open(browser, page);
+    await tab.press('Redrive');
+    await tab.sees('This skips 1 child job whose failure a parent has already handled');
+    await tab.page.getByLabel('Include jobs whose failure was handled').check();
+    await tab.confirm('Redrive');
+    await tab.sees('Redrove 1 job.');
+    expect((await client.topics.get('shipments')).stats.ready).toBe(1);
+    expect(tab.errors).toEqual([]);
+  });
+
   it('finds the failed child of a wide call, summarizes the steps and cancels the job', async () => {
     await using embedded = await startConnected();
     const { client, queue } = embedded;

@@ -205,7 +205,7 @@ describe('job.callMany', () => {
     }, quiet);
     const { id } = await parents.publish(null);
     await untilState(id, 'dead');
-    await parents.deadLetters.redrive({ ids: [id] });
+    await parents.deadLetters.redrive({ ids: [id], includeAnswered: true });
     expect(await parents.waitFor(id, WAIT)).toBe('rejected');
     expect(runs).toEqual(['cover', 'page', 'cover']);
   });
@@ -228,7 +228,7 @@ describe('job.callMany', () => {
       return waitsFor?.[0]?.name === 'go' && counts?.failed === 2;
     });
     await first.stop();
-    await children.deadLetters.redrive({ ids: [seen[0]?.id ?? ''] });
+    await children.deadLetters.redrive({ ids: [seen[0]?.id ?? ''], includeAnswered: true });
     parents.consume(handler);
     await parents.signal(id, 'go');
     await parents.waitFor(id, WAIT);

@@ -12,6 +12,7 @@ import {
   wholeNumber,
 } from '../schemas/fields.ts';
 import { CONFLICT_GROUPS_MAX, MESSAGES_PER_CALL_MAX, REASON_BYTES_MAX } from '../schemas/limits.ts';
+import { answeredField, includeAnsweredField } from './answered-jobs.ts';
 import { cascadeFields } from './cascades.ts';
 import { conflictsField } from './conflicts.ts';
 import { messageIdsSchema } from './messages.ts';
@@ -61,6 +62,7 @@ const bulkFields = {
     'Target topic for `redrive` and `replay`. Default: the same topic. A client token also needs the `receive` scope on this topic and the `publish` scope on the target.',
   ],
   fromStep: fromStepField,
+  includeAnswered: includeAnsweredField,
   differences: [
     z
       .array(shortText(64), 'must be an array')
@@ -120,6 +122,8 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
     addIssue('to', 'can only be used with the redrive or replay action');
   if (body.fromStep !== undefined && (action !== 'redrive' || body.ids === undefined))
     addIssue('fromStep', 'can only be used with the redrive action and ids');
+  if (action !== 'redrive' && action !== 'accept' && body.includeAnswered !== undefined)
+    addIssue('includeAnswered', 'can only be used with the redrive or accept action');
   if (action !== 'delete' && body.freeDedupId !== undefined)
     addIssue('freeDedupId', 'can only be used with the delete action');
   if (action !== 'reject' && body.reason !== undefined)
@@ -162,6 +166,7 @@ const countFields = {
     integer.exactOptional(),
     'Number of the blocked dead letters that stay dead, because they depend on a job that was deleted or is not selected, if there are any.',
   ],
+  answered: answeredField,
   refusal: [
     z.enum(['paused', 'topic-full', 'message-too-large']).exactOptional(),
     'Why the target topic does not accept some of the messages.',

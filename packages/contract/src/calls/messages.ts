@@ -17,6 +17,7 @@ import {
   wholeNumber,
 } from '../schemas/fields.ts';
 import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
+import { answeredField, includeAnsweredField } from './answered-jobs.ts';
 import { cascadeFields } from './cascades.ts';
 import { checkMessage, requestFields } from './publishing.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
@@ -254,6 +255,7 @@ export const redriveBodySchema = strictObject({
     'Maximum number of messages to redrive per second.',
   ],
   fromStep: fromStepField,
+  includeAnswered: includeAnsweredField,
 }).superRefine(({ ids, max, ratePerSecond, fromStep }, context) => {
   if (ids === undefined && fromStep !== undefined)
     context.addIssue({ code: 'custom', path: ['fromStep'], message: 'requires ids' });
@@ -280,6 +282,7 @@ export const redrivenSchema = object(redrivenFields);
 const redriveStartedSchema = object({
   ...redrivenFields,
   ...cascadeFields,
+  answered: answeredField,
   forgottenSteps: forgottenStepsField,
   parkedCursor: [
     anyString.exactOptional(),
@@ -480,7 +483,7 @@ export const messageEndpoints = {
     title: 'Redrive dead letters',
     summary: 'Republishes messages from the dead-letter queue.',
     notes:
-      'The messages go to the end of the topic, and keep their IDs. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
+      'The messages go to the end of the topic, and keep their IDs. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. Without `ids`, skipping the jobs that `answered` counts needs cluster version 28. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

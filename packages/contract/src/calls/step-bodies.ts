@@ -92,8 +92,8 @@ const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>
     'exhausted',
     'reopen',
   ],
-  call: ['message', 'error', 'caught'],
-  calls: ['children', 'error', 'caught', 'unrelated'],
+  call: ['message', 'error', 'caught', 'answered'],
+  calls: ['children', 'error', 'caught', 'answered', 'unrelated'],
   signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
   sleep: ['sleepMs', 'closed'],
 };
@@ -169,6 +169,10 @@ export const stepUpdateSchema = strictObject({
   caught: [
     z.boolean('must be true or false').exactOptional(),
     'Whether the handler has continued after the `error`. A caught error is final. Otherwise, a `run` can be recorded again, and the dead children of a `call` or `calls` are redriven with their job. Default: `false`.',
+  ],
+  answered: [
+    onlyTrue,
+    'Reports that the handler made another call before the `error` of a `call` or `calls` escaped. A redrive then needs `includeAnswered`. The step keeps this mark. It is ignored below cluster version 28.',
   ],
   unrelated: [
     z.literal(true, 'must be true').exactOptional(),
@@ -247,7 +251,7 @@ export const stepUpdateSchema = strictObject({
     reject('children', `must have ${CHILD_DIGEST_CHARS} characters in digests.each for each child`);
   if ('started' in fields && ('result' in fields || 'error' in fields))
     reject('started', 'cannot be combined with result or error');
-  for (const field of ['caught', 'unrelated', 'attempt', 'retryInMs', 'exhausted'])
+  for (const field of ['caught', 'answered', 'unrelated', 'attempt', 'retryInMs', 'exhausted'])
     if (field in fields && !('error' in fields)) reject(field, 'requires error');
   if ('unrelated' in fields && fields.caught === true)
     reject('unrelated', 'cannot be combined with caught');
@@ -338,6 +342,10 @@ export const jobStepSchema = object({
     `${THROWN_AFTER} Only the list of steps and \`changes\` include it.`,
   ],
   caught: [onlyTrue, 'Present if the handler has continued after the error.'],
+  answered: [
+    onlyTrue,
+    'Present if the handler has made another call or completed after the failure of a child, although the step is not `caught`.',
+  ],
   result: [
     z.unknown().exactOptional(),
     'Result of the step, or payload of the signal. Only the list of steps and `changes` include it.',

@@ -135,6 +135,7 @@ export {
 } from '../calls/topic-body.ts';
 export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
+export { countAnswered, describeAnswered, sumAnswered } from '../responses/answered-jobs.ts';
 export { describeCascade, sumCascades } from '../responses/cascades.ts';
 export { describeOverflowLoss, describeRejectionLoss } from '../topics/overflow-loss.ts';
 export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';

@@ -1,10 +1,11 @@
 // Drives the cursor of a bulk operation for the SDK and the dashboard, which differ only in how they send a request.
 import type { BulkStep } from '../calls/bulk.ts';
 import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
+import { type Answering, sumAnswered } from './answered-jobs.ts';
 import { type Cascading, sumCascades } from './cascades.ts';
 import { type ConflictPreview, sumConflicts } from './conflict-groups.ts';
 
-interface BulkCounts {
+interface BulkCounts extends Answering {
   readonly matched: number;
   /** Number of jobs that were changed, or that would be changed in a dry run. */
   readonly changed: number;
@@ -104,5 +105,6 @@ const addCounts = (a: BulkCounts, b: BulkCounts): BulkCounts => ({
   changed: a.changed + b.changed,
   blocked: a.blocked + b.blocked,
   ...(b.stranded !== undefined && { stranded: (a.stranded ?? 0) + b.stranded }),
+  ...sumAnswered([a, b]),
   ...(b.refusal && { refusal: b.refusal }),
 });

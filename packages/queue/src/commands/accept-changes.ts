@@ -35,6 +35,8 @@ export interface AcceptChanges {
   readonly jobs: readonly AcceptedJob[];
   /** The topic that the jobs have died in, if `topic` holds them as its dead-letter topic. */
   readonly parkedFrom?: string;
+  /** See `Redrive.skipAnswered`. */
+  readonly skipAnswered?: true;
 }
 
 export const ACCEPT_CHANGES = defineCommand<AcceptChanges>({
@@ -56,6 +58,7 @@ export const ACCEPT_CHANGES = defineCommand<AcceptChanges>({
       }),
     ),
     parkedFrom: optional(1, TOPIC_NAME),
+    skipAnswered: optional(2, oneOf([true])),
   },
   isValid: ({ topic, jobs, parkedFrom }) =>
     new Set(jobs.map(({ sequence }) => sequence)).size === jobs.length &&
@@ -64,7 +67,7 @@ export const ACCEPT_CHANGES = defineCommand<AcceptChanges>({
 });
 
 function acceptChanges(state: QueueState, topic: Topic, command: AcceptChanges): QueueResult {
-  const { topicNumber, parkedFrom } = command;
+  const { topicNumber, parkedFrom, skipAnswered } = command;
   if (topic.number !== topicNumber) return refused('unknown-topic');
   const target = state.topics.get(parkedFrom ?? topic.name);
   if (target === undefined) return refused('unknown-target');
@@ -84,7 +87,12 @@ function acceptChanges(state: QueueState, topic: Topic, command: AcceptChanges):
     }
   }
   const move = parkedFrom === undefined ? moveChosen : moveParked;
-  const chosen = { topic, target, sequences: [...dead.keys()] };
+  const chosen = {
+    topic,
+    target,
+    sequences: [...dead.keys()],
+    ...(skipAnswered && { skipAnswered }),
+  };
   accepted += move(state, chosen, (sequence) => dead.get(sequence)?.());
   runFlowTasks(state);
   return redriven(topic, accepted, 0);

@@ -445,6 +445,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'deadOrder':
       return 'deadRetention';
     case 'flow':
+      if (value.calledIn !== undefined) return 'callingTopics';
       if ((value.children ?? value.countsAllChildren) !== undefined) return 'wideCalls';
       if (value.home !== undefined) return 'portableSteps';
       if (value.generation !== undefined) return 'stepGenerations';

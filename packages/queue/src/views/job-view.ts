@@ -205,6 +205,8 @@ export interface DurableStep {
   readonly rank?: StepRank;
   /** The latest error that the handler has thrown outside a step after it had made this call. */
   readonly thrownAfter?: string;
+  /** Set once the handler has made another call or completed after a child's failure that is not `caught`. */
+  readonly answered?: true;
   /** The latest difference that a worker has reported. */
   readonly difference?: StepDifference;
   /** The `Flow.generation` at which the step was first recorded. */

@@ -5,6 +5,32 @@ interface StepId {
   readonly position: number;
 }
 
+/** A dead letter, with the step that it is in another job or flow, and the flow of its own steps. */
+export interface SearchedJob {
+  readonly step: StepId | undefined;
+  readonly ownFlow: number | undefined;
+}
+
+/**
+ * A `child` has had its failure answered by an ancestor, and a redrive of a `parent` would repeat
+ * such a child. An `unfinished` search continues at its `path`.
+ */
+export type AnswerVerdict =
+  | { readonly kind: 'child' | 'parent' | 'none' }
+  | { readonly kind: 'unfinished'; readonly path: readonly StepId[] };
+
+/** The answered calls of a job. */
+export interface FlowAnswers {
+  /** Changes whenever the other fields can. */
+  readonly version: string;
+  readonly positions: ReadonlySet<number>;
+  /** Whether one of those failures has escaped from the handler, and its child is still dead. */
+  readonly hasEscaped: boolean;
+}
+
+/** Lets the children of a job share one read of its steps. The key is the job's flow. */
+export type AnswerCache = Map<number, FlowAnswers>;
+
 /** Shows how jobs depend on each other, so that a caller can predict what a change takes with it. Each read is bounded. */
 export interface RelationsView {
   /** Whether the children and dependents of every changed job have been updated. */
@@ -16,6 +42,8 @@ export interface RelationsView {
    * topic has recorded none of its calls. `publishedAt` is that of the job's current message.
    */
   hasStepsElsewhere(flow: number, topic: string, publishedAt: number): boolean;
+  /** Finds out whether the redrive of a dead letter would undo a handler's answer to a failure. */
+  searchAnswers(job: SearchedJob, cache: AnswerCache, path?: readonly StepId[]): AnswerVerdict;
   /** Returns `undefined` after the last step of a flow. */
   step(id: StepId): RelatedStep | undefined;
 }

@@ -14,7 +14,7 @@ import type { ReferenceTopic } from './topic.ts';
 export function acceptChanges(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { topicNumber, jobs, parkedFrom: to = topic.name }: AcceptChanges,
+  { topicNumber, jobs, parkedFrom: to = topic.name, skipAnswered }: AcceptChanges,
 ): QueueResult {
   if (topic.number !== topicNumber) return refused('unknown-topic');
   const home = state.topics.find(({ name }) => name === to);
@@ -31,7 +31,8 @@ export function acceptChanges(
   const live = listed.filter(({ held, isDead }) => !isDead && held.status.state !== 'dead');
   for (const { held } of live) complete(held);
   const sequences = listed.filter(({ isDead }) => isDead).map(({ sequence }) => sequence);
-  const command = { kind: 'redrive', topic: topic.name, sequences, to } as const;
+  const skip = skipAnswered && { skipAnswered };
+  const command = { kind: 'redrive', topic: topic.name, sequences, to, ...skip } as const;
   const result = (home === topic ? redrive : redriveParked)(state, topic, command, complete);
   runFlowTasks(state);
   return result.ok && result.kind === 'redriven'

@@ -4,6 +4,7 @@ import { MESSAGES_PER_COMMAND_MAX } from '../../src/limits.ts';
 import { isJobState } from '../../src/message/message.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
 import type { OngoingView } from '../../src/views/queue-view.ts';
+import { isMarkedChild, undoesAnswer } from './answered-failures.ts';
 import { charge, discard, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { removeOldest } from './completing.ts';
 import { stepOf } from './flow-steps.ts';
@@ -85,7 +86,8 @@ export function redrive(
   const dead = topic.dead();
   if (command.sequences !== undefined) {
     const chosen = dead.filter(({ message }) => command.sequences?.includes(message.sequence));
-    const route = { from: topic, to: target, fromStep: command.fromStep, prepare };
+    const skips = command.skipAnswered && isMarkedChild;
+    const route = { from: topic, to: target, fromStep: command.fromStep, prepare, skips };
     return (
       checkFromStep(state, chosen, command) ?? {
         ...redriven,
@@ -104,6 +106,7 @@ export function redrive(
     passed: 0,
     nextAt: at,
     waitsFor: undefined,
+    skipsAnswered: command.skipAnswered === true,
   };
   const { redriving } = topic;
   stepOfRedrive(state, topic);
@@ -157,7 +160,8 @@ export function stepOfRedrive(state: ReferenceState, topic: ReferenceTopic): voi
     const held = next();
     if (held === undefined) break;
     const { unvisited } = redriving;
-    const admission = move(state, held, { from: topic, to });
+    const skips = redriving.skipsAnswered ? undoesAnswer : undefined;
+    const admission = move(state, held, { from: topic, to, skips });
     if (admission === 'later') {
       redriving.waitsFor = held.message.body.length;
       break;
@@ -180,6 +184,7 @@ interface Move {
   readonly from: ReferenceTopic;
   readonly to: ReferenceTopic;
   readonly fromStep?: string | undefined;
+  readonly skips?: ((state: ReferenceState, held: ModelMessage) => boolean) | undefined;
   /** Called right before a job moves. */
   readonly prepare?: ((held: ModelMessage) => void) | undefined;
 }
@@ -210,6 +215,7 @@ export function admissionOf(topic: ReferenceTopic, bytes: number): Admission {
 
 function move(state: ReferenceState, held: ModelMessage, route: Move): Admission {
   charge(state, route.from, held);
+  if (route.skips?.(state, held)) return 'never';
   if ((stepOf(state, held)?.awaited.size ?? 0) > 0) return 'never';
   const admission = admissionOf(route.to, held.message.body.length);
   if (admission !== 'now') return admission;

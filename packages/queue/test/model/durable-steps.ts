@@ -126,9 +126,10 @@ export function recordSteps(
     if (behind) durable.behind = true;
     else delete durable.behind;
   }
-  for (const { thrownAfter, ...key } of steps) {
+  for (const { thrownAfter, answered, ...key } of steps) {
     const { durable } = findStep(job, key) ?? {};
     if (thrownAfter !== undefined && durable !== undefined) durable.thrownAfter = thrownAfter;
+    if (answered && durable !== undefined) durable.answered = true;
   }
   for (const { after, ...key } of command.required ?? []) {
     const { durable } = findStep(job, key) ?? {};

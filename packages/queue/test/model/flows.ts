@@ -284,6 +284,8 @@ function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: M
   if (kind === 'forget' && job.forgetting?.has(step)) forget(state, step);
   else if (kind === 'forget') reopenIfUndone(state, step);
   if (closes && isOpen(step)) closeStep(state, step, exists && cancels);
+  const hasAnswered = closes && job.state === 'completed' && has(state, 'answeredFailures');
+  if (hasAnswered && isDurable(step) && isDeadChild(step)) step.durable.answered = true;
   if (kind === 'redrive-parent' && exists && own.isSkipped) redriveStep(state, own);
   if (redrives && step.parent) state.spent.steps += CHILD_COST - 1;
   if (redrives && exists && hasMessage(step)) redriveStep(state, step);

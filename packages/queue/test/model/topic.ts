@@ -64,8 +64,9 @@ export interface Redriving {
    * counted.
    */
   unvisited: number;
-  /** The last sequence that was skipped as too large for the target. */
+  /** The last sequence that was skipped. */
   passed: number;
+  readonly skipsAnswered: boolean;
   nextAt: number;
   /** If the target topic is paused or full, the body size of the dead letter that the redrive is waiting to move. */
   waitsFor: number | undefined;

@@ -708,6 +708,31 @@ const version28: Row[] = [
     },
   ],
   [
+    'record-steps with an answered failure',
+    `01 29 0000 ${LEASE_HEX} 01000000 12 01000000 61 01 02000000 7b7d 01000000 72 00 00 00 4000 00`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'call', failure: FAILURE, answered: true }],
+    },
+  ],
+  [
+    'redrive that skips answered failures',
+    '01 0c 4000 01000000 74 00',
+    { kind: 'redrive', topic: 't', skipAnswered: true },
+  ],
+  [
+    'accept-changes that skips answered failures',
+    '01 34 0200 01000000 74 0200000000000000 01000000 01 0300000000000000 01000000 61 02000000 7b7d 00 00',
+    {
+      kind: 'accept-changes',
+      topic: 't',
+      topicNumber: 2,
+      jobs: [{ sequence: 3, step: 'a', result: Buffer.from('{}'), isDead: true }],
+      skipAnswered: true,
+    },
+  ],
+  [
     'accept-changes',
     '01 34 0000 01000000 74 0200000000000000 01000000 00 0300000000000000 01000000 61 02000000 7b7d',
     {

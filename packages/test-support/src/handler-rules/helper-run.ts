@@ -36,7 +36,18 @@ const hasEnded = ({ state }: Expectation): boolean => state === 'completed' || s
 const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
   'It has no worker process to kill, freeze or meter.': ({ process }) => process !== undefined,
   'It has no operator who redrives, cancels, pauses or changes anything.': (each) =>
-    uses(each, 'redrive', 'accept', 'cancel', 'cancelKey', 'purge', 'delete', 'pause', 'update'),
+    uses(
+      each,
+      'redrive',
+      'redriveAll',
+      'accept',
+      'cancel',
+      'cancelKey',
+      'purge',
+      'delete',
+      'pause',
+      'update',
+    ),
   'It has no worker whose context its handlers could have.': ({ rules }) =>
     rules.includes('context'),
   'It has no worker to pause or resize.': (each) => uses(each, 'pauseWorker', 'setConcurrency'),

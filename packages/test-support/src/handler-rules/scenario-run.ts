@@ -218,20 +218,29 @@ export class ScenarioRun {
     }
     if ('redrive' in action) {
       const { topic, id } = this.#job(action.redrive);
-      const { fromStep, to } = action;
+      const { fromStep, to, includeAnswered } = action;
       const sent =
         to === undefined
           ? topic.deadLetters
-              .redrive({ ids: [id], ...(fromStep !== undefined && { fromStep }) })
+              .redrive({
+                ids: [id],
+                ...(fromStep !== undefined && { fromStep }),
+                ...(includeAnswered && { includeAnswered }),
+              })
               .then(({ moved }) => moved)
           : this.#client.jobs
-              .redrive({ topic, ids: [id], to: this.#topic(to), fromStep })
+              .redrive({ topic, ids: [id], to: this.#topic(to), fromStep, includeAnswered })
               .then(({ changed }) => changed);
       if (to !== undefined) this.#jobs.set(action.redrive, { topic: this.#topic(to), id });
       const response = toResponse(
         sent.then((moved) => (moved === 1 ? undefined : `moved ${moved}`)),
       );
       return compare('response', await response, action.response);
+    }
+    if ('redriveAll' in action) {
+      const { moved, answered } = await this.#topic(action.redriveAll).deadLetters.redrive();
+      const counts = [moved, answered?.children];
+      return compare('moved and answered jobs', counts, [0, action.answered]);
     }
     if ('accept' in action) {
       const { topic, id } = this.#job(action.accept);

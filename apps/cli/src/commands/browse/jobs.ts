@@ -16,6 +16,7 @@ import { field } from '../../terminal/drawing.ts';
 import { warn } from '../../terminal/text.ts';
 import { formatQuantity, parseInteger } from '../../units.ts';
 import { checkAccepted, listPreviewed, showConflicts } from '../bulk/accept.ts';
+import { INCLUDE_ANSWERED_OPTION } from '../bulk/answered-jobs.ts';
 import { runBulkCommand } from '../bulk/bulk.ts';
 import { type DestroyOptions, confirm } from '../bulk/purge.ts';
 import { RATE_OPTION, confirmOnTerminal } from '../bulk/redrive.ts';
@@ -221,6 +222,7 @@ interface AcceptOptions extends ChangeOptions {
   readonly state?: AcceptJobsOptions['state'];
   readonly difference?: string;
   readonly matchByPosition?: boolean;
+  readonly includeAnswered?: true;
   readonly max?: number;
   readonly rate?: number;
 }
@@ -242,7 +244,8 @@ function addAccept(jobs: RrmqCommand): void {
     .option(
       '--match-by-position',
       'Also accept other bodies in a callMany, and give each the result of the child at its position',
-    );
+    )
+    .option(...INCLUDE_ANSWERED_OPTION);
   addFilters(addAllTopics(command))
     .option('--max <n>', 'Maximum number of jobs (default: all)', parseInteger(1, 1e12))
     .option(...RATE_OPTION)
@@ -279,10 +282,15 @@ async function accept(
   options: AcceptOptions,
 ): Promise<void> {
   const { io, client } = session;
-  const { state, difference, matchByPosition, max, rate, yes } = options;
+  const { state, difference, matchByPosition, includeAnswered, max, rate, yes } = options;
   const isDryRun = options.dryRun === true;
   const pace = { max, ratePerSecond: rate && Math.floor(rate) };
-  const selection = defined({ ...select(session, topic, ids, options), ...pace, state });
+  const selection = defined({
+    ...select(session, topic, ids, options),
+    ...pace,
+    state,
+    includeAnswered,
+  });
   const chosen = difference === undefined ? undefined : [difference];
   let shown: BulkResult | undefined;
   const result = await runBulkCommand(session, {

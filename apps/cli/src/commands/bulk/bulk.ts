@@ -1,6 +1,6 @@
 // Previews, runs and reports a change to all jobs that match a filter.
 import type { BulkOptions, BulkResult } from '@rrmq/client';
-import { sumConflicts } from '@rrmq/contract/internal';
+import { countAnswered, sumAnswered, sumConflicts } from '@rrmq/contract/internal';
 import { defined } from '../../command.ts';
 import { Failure, exitCodes, toFailure } from '../../failure.ts';
 import { topicArgument } from '../../hints.ts';
@@ -10,6 +10,7 @@ import { field, numeric } from '../../terminal/drawing.ts';
 import { Progress, countingTo } from '../../terminal/progress.ts';
 import { capitalize, onOneLine, warn } from '../../terminal/text.ts';
 import { formatQuantity } from '../../units.ts';
+import { warnOfAnswered } from './answered-jobs.ts';
 import { reportChange, withCascade } from './cascades.ts';
 
 interface BulkCommand {
@@ -45,6 +46,7 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
   }
   await command.onPreview?.(preview);
   const hasWork = !isDryRun && preview.changed > 0;
+  if (hasWork && command.confirm !== undefined) warnOfAnswered(session, preview, true);
   if (hasWork)
     await command.confirm?.(
       withCascade(`${capitalize(verb)} ${describe(preview.changed)}?`, preview),
@@ -61,11 +63,13 @@ export async function runBulkCommand(session: Session, command: BulkCommand): Pr
       matched,
       blocked,
       stranded,
+      ...sumAnswered([result]),
       topics,
       ...sumConflicts([preview]),
     },
     columns: [done],
   });
+  warnOfAnswered(session, result, isDryRun);
   return result;
 }
 
@@ -103,6 +107,9 @@ async function execute(
   }
 }
 
+const countRefused = (row: BulkResult['topics'][number]): number =>
+  row.matched - row.changed - row.blocked - countAnswered(row);
+
 /** Explains the dead letters that a redrive skipped. A real redrive fails if a topic did not accept some of them. */
 export function reportSkipped(
   { io }: Session,
@@ -118,9 +125,9 @@ export function reportSkipped(
       io,
       `${formatQuantity(stranded, 'blocked job')} will stay dead, because this command does not redrive the steps that must complete first. Run \`rrmq dead causes\` to find those steps.`,
     );
-  const refusing = topics.filter((row) => row.matched > row.changed + row.blocked);
+  const refusing = topics.filter((row) => countRefused(row) > 0);
   const problems = refusing.map((row) => {
-    const count = formatMessages(row.matched - row.changed - row.blocked, 'dead');
+    const count = formatMessages(countRefused(row), 'dead');
     const code = row.refusal === undefined ? '' : ` [${row.refusal}]`;
     return `Topic "${to ?? row.topic}" ${dryRun ? 'would' : 'did'} not accept ${count}.${code}`;
   });

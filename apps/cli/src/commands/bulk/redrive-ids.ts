@@ -5,6 +5,7 @@ import type { Session } from '../../session.ts';
 interface Request {
   readonly ids: readonly string[];
   readonly to?: string | undefined;
+  readonly includeAnswered?: boolean | undefined;
   readonly dryRun: boolean;
 }
 

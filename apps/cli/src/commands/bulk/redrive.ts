@@ -1,4 +1,5 @@
-import type { Cascading, JobFilter, TopicInfo } from '@rrmq/client';
+import type { Answering, Cascading, JobFilter, TopicInfo } from '@rrmq/client';
+import { sumAnswered } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined, isEmpty } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
@@ -16,6 +17,7 @@ import {
   checkScope,
   resolveFilter,
 } from '../browse/filters.ts';
+import { INCLUDE_ANSWERED_OPTION, onlyAnswered, warnOfAnswered } from './answered-jobs.ts';
 import { reportSkipped, runBulkCommand } from './bulk.ts';
 import { reportChange } from './cascades.ts';
 import { POLL_MS, confirm } from './purge.ts';
@@ -26,6 +28,7 @@ interface RedriveOptions extends FilterOptions {
   readonly yes?: true;
   readonly to?: string;
   readonly fromStep?: string;
+  readonly includeAnswered?: true;
   readonly max?: number;
   /** Dead letters per second. The value can be fractional. */
   readonly rate?: number;
@@ -43,6 +46,7 @@ export function addRedrive(dead: RrmqCommand): void {
       '--from-step <name>',
       'Forget this durable step and all later ones in the jobs with the given IDs, so that they run again (default: keep all steps)',
     )
+    .option(...INCLUDE_ANSWERED_OPTION)
     .option(
       '--max <n>',
       'Maximum number of dead letters to move, oldest first (default: all)',
@@ -65,6 +69,10 @@ Jobs that failed because of a dependency or a child are skipped, because they
 continue when their cause completes. If only such flow steps match, the exit
 code is 1. It is also 1 if a topic is paused or full, but the jobs of the other
 topics are still moved.
+
+A child is skipped if its parent has handled the failure, as with a refund, and
+so is a parent that died of such a child. If you pass only the IDs of such jobs,
+the exit code is 1.
 
 Instead of a job's ID, you can pass "dedup:" followed by its deduplication ID.
 If an ID is not a dead letter, the others are still moved, and the command exits
@@ -140,8 +148,15 @@ async function redriveMatching(
   options: RedriveOptions,
 ): Promise<void> {
   const { client } = session;
-  const { to, max, rate, dryRun = false } = options;
-  const selection = defined({ ...filter, topic, to, max, ratePerSecond: rate && Math.floor(rate) });
+  const { to, max, rate, includeAnswered, dryRun = false } = options;
+  const selection = defined({
+    ...filter,
+    topic,
+    to,
+    max,
+    includeAnswered,
+    ratePerSecond: rate && Math.floor(rate),
+  });
   const result = await runBulkCommand(session, {
     verb: 'move',
     max,
@@ -182,18 +197,19 @@ function describeMove(count: number, topic: string | undefined, to = topic): str
   return `${formatMessages(count, 'dead')} ${where}`;
 }
 
-function report(
+async function report(
   session: Session,
   topic: string,
-  result: Cascading & { readonly moved: number },
+  result: Answering & Cascading & { readonly moved: number },
   { to = topic, dryRun }: RedriveOptions,
 ): Promise<void> {
-  return reportChange(session, result, {
+  await reportChange(session, result, {
     isDryRun: dryRun,
     text: `${dryRun ? 'Would move' : 'Moved'} ${describeMove(result.moved, topic, to)}.`,
-    record: { topic, to, moved: result.moved },
+    record: { topic, to, moved: result.moved, ...sumAnswered([result]) },
     columns: ['moved'],
   });
+  warnOfAnswered(session, result, dryRun);
 }
 
 async function redriveOldest(
@@ -202,11 +218,11 @@ async function redriveOldest(
   options: RedriveOptions,
 ): Promise<void> {
   const { io, client, output, call } = session;
-  const { to, max, rate, dryRun = false } = options;
+  const { to, max, rate, includeAnswered, dryRun = false } = options;
   const ratePerSecond = rate && Math.floor(rate);
   if (ratePerSecond !== rate)
     warn(io, `A redrive moves a whole number per second, so --rate becomes ${ratePerSecond}/s.`);
-  const request = { ...call, ...defined({ max, to, ratePerSecond }), dryRun };
+  const request = { ...call, ...defined({ max, to, ratePerSecond, includeAnswered }), dryRun };
   const { deadLetters } = client.topic(topic);
   if (output.isInteractive || dryRun) {
     const preview = await deadLetters.redrive({ ...request, dryRun: true });
@@ -249,14 +265,14 @@ async function redriveIds(
   ids: readonly string[],
   options: RedriveOptions,
 ): Promise<void> {
-  const { to, max, rate, fromStep, dryRun = false } = options;
+  const { to, max, rate, fromStep, includeAnswered, dryRun = false } = options;
   if ((max ?? rate) !== undefined) {
     const hint = 'Remove --max and --rate to move only the given dead letters.';
     throw new Failure('--max and --rate cannot be combined with IDs.', hint);
   }
   const { unknown, ...result } =
     fromStep === undefined
-      ? await moveByIds(session, topic, { ids, to, dryRun })
+      ? await moveByIds(session, topic, { ids, to, includeAnswered, dryRun })
       : await rerunFromStep(session, {
           topic,
           ids,
@@ -275,8 +291,9 @@ async function redriveIds(
     );
   }
   reportSkipped(session, result, options);
-  if (result.blocked === 0 || result.changed > 0 || dryRun) return;
-  throw onlyBlocked();
+  if (result.changed > 0 || dryRun) return;
+  if (result.answered !== undefined) throw onlyAnswered();
+  if (result.blocked > 0) throw onlyBlocked();
 }
 
 const onlyBlocked = (): Failure =>

@@ -82,6 +82,8 @@ class StepStore:
                 self._change(step, phase="failed")
             elif "caught" in update and "attempt" not in update:
                 self._change(step, phase="caught" if update["caught"] else "failed", error=update["error"])
+                if "answered" in update:
+                    self._change(step, answered=True)
             elif "started" in update:
                 self._change(step, phase="running")
             elif step["kind"] == "run":

@@ -153,11 +153,12 @@ const EXTRAS = flagged<Extras>({
 });
 const USED_EXTRAS = where(EXTRAS, hasExtras);
 
-type RowAdditions = Pick<DurableRow, 'thrownAfter'>;
+type RowAdditions = Pick<DurableRow, 'thrownAfter' | 'answered'>;
 
 /** The fields of cluster version 28 and later. A new field takes the next flag. */
 export const ROW_ADDITIONS = additions<RowAdditions>({
   thrownAfter: optional(1, THROWN_AFTER),
+  answered: optional(64, oneOf([true])),
 });
 
 const DETAILS = flagged<Omit<DurableRow, keyof Basics | keyof Extras | keyof RowAdditions>>({

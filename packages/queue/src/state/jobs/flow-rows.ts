@@ -177,6 +177,8 @@ export interface JobHome {
 interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   /** Set once a durable job has changed topics. Until then, each step matches in the topic that it is stored with. */
   readonly home?: JobHome;
+  /** The numbers of the latest topics whose handlers have recorded calls since the job got a `home`. */
+  readonly calledIn?: readonly number[];
   /** Set if the flow has a `StepPart.output` row. */
   readonly hasOutput?: true;
   /** Set if the flow has a `StepPart.inbox` row. */
@@ -382,6 +384,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 12, fields: { children: CHILD_COUNTS } },
   { bit: 13, fields: { countsAllChildren: oneOf([true]) } },
   { bit: 14, fields: { unrelatedCalls: u32Within(1, JOB_STEPS_MAX) } },
+  { bit: 15, fields: { calledIn: listOf(u32Within(1, OUTPUT_TOPICS_MAX), u64From(1)) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({

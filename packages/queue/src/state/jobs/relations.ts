@@ -1,6 +1,7 @@
 import { isChildPosition } from '../../message/child-positions.ts';
 import type { RelatedStep, RelationsView } from '../../views/relations-view.ts';
 import { type QueueState, topicByNumber } from '../queue-state.ts';
+import { AnswerSearch } from './answered-failures.ts';
 import { hasStepsElsewhere } from './calling-topics.ts';
 import { findNextPosition, hasOpenChildren, isChildOfDeadCall } from './children.ts';
 import { hasMessage, isDeadChild, isOpenStep } from './flow-rows.ts';
@@ -13,7 +14,9 @@ export const createRelationsView = (state: QueueState, read: Read): RelationsVie
   },
   hasSteps: (topic) => state.topics.get(topic)?.jobs?.hasSteps === true,
   hasStepsElsewhere: (flow, topic, publishedAt) =>
-    read(() => hasStepsElsewhere(state.flows, flow, { topic, publishedAt })),
+    read(() => hasStepsElsewhere(state, flow, { topic, publishedAt })),
+  searchAnswers: (job, cache, path) =>
+    read(() => new AnswerSearch(state, cache).examine(job, path)),
   step: (id) => read(() => describeStep(state, id)),
 });
 

@@ -1,7 +1,9 @@
 import { type Feature, newerFeature } from '@rrmq/contract/features';
 import {
+  type Layout,
   type Part,
   TEXT,
+  U32,
   U64,
   U64_OR_NONE,
   U8,
@@ -27,6 +29,7 @@ import { KeyKind, slotKey } from '../../store/keys.ts';
 import { ensureComplete, openValue, sealed } from '../../store/sealing.ts';
 import type { StoreEntry } from '../../store/store-map.ts';
 import type { KeyPause, MoveTask, TopicView } from '../../views/queue-view.ts';
+import type { StepId } from '../jobs/flows.ts';
 import { JOB_DATA, type JobData } from '../jobs/job-data.ts';
 import { TOPIC_INDEX, type TopicIndex } from '../jobs/job-index.ts';
 import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
@@ -164,13 +167,22 @@ export interface RedriveTask {
    * counted. This never exceeds the current number of dead letters.
    */
   readonly unvisited: number;
-  /** The last sequence that was skipped as too large for the target, or 0. The redrive continues after this sequence. */
+  /** The last sequence that was skipped, or 0. The redrive continues after this sequence. */
   readonly after: number;
   readonly ratePerSecond: number | undefined;
   /** Log time at which the next step is due, unless the target topic is paused or full. */
   readonly nextAt: number;
   /** If the target topic is paused or full, the body size of the dead letter that the redrive is waiting to move. */
   readonly waitsFor: number | undefined;
+  /** Set if the redrive skips the jobs whose failure a handler has answered. */
+  readonly answers?: AnswerProgress;
+}
+
+/** Where the search for answered failures continues, if it has not finished with a dead letter. */
+interface AnswerProgress {
+  /** The sequence of that dead letter, or 0. */
+  readonly sequence: number;
+  readonly path: readonly StepId[];
 }
 
 /** Returns the number of dead letters that the redrive still has to move. */
@@ -307,7 +319,7 @@ const PURGE_TASK = struct<PurgeTask>({
   nextAt: U64,
 });
 
-const REDRIVE_TASK = struct<RedriveTask>({
+const REDRIVE_TASK = struct<Omit<RedriveTask, 'answers'>>({
   to: struct({ name: TEXT, number: U64 }),
   unvisited: U64,
   ratePerSecond: U64_OR_NONE,
@@ -324,6 +336,24 @@ const REDRIVE_TASK = struct<RedriveTask>({
   },
 });
 
+const ANSWER_PROGRESS = struct<AnswerProgress>({
+  sequence: U64,
+  path: listOf(U32, struct<StepId>({ flow: U64, position: U32 })),
+});
+
+export const NO_SEARCH: AnswerProgress = { sequence: 0, path: [] };
+
+const SKIPPING_REDRIVE_TASK: Layout<RedriveTask> = {
+  write(to, task) {
+    REDRIVE_TASK.write(to, task);
+    ANSWER_PROGRESS.write(to, task.answers ?? NO_SEARCH);
+  },
+  read: (from) => ({ ...REDRIVE_TASK.read(from), answers: ANSWER_PROGRESS.read(from) }),
+};
+
+const hasPlainRedrive = ({ redrive }: OptionalFields): boolean =>
+  redrive !== undefined && redrive.answers === undefined;
+
 const LIMITING = struct<Limiting>({
   bucket: maybe(BUCKET),
   review: maybe(struct<ReviewTask>({ afterSequence: U64, afterKey: TEXT, nextAt: U64 })),
@@ -339,9 +369,9 @@ const TALLIES = struct<TopicTallies>({
 /** The optional parts of a topic record. Add a new part at the end, with the next bit. */
 const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] = [
   { bit: 0, feature: 'base', fields: { purge: PURGE_TASK } },
-  { bit: 1, feature: 'base', fields: { redrive: REDRIVE_TASK } },
+  { bit: 1, feature: 'base', fields: { redrive: REDRIVE_TASK }, isPresent: hasPlainRedrive },
   // The format sets a second bit for a redrive.
-  { bit: 2, feature: 'base', fields: {}, isPresent: ({ redrive }) => redrive !== undefined },
+  { bit: 2, feature: 'base', fields: {}, isPresent: hasPlainRedrive },
   {
     bit: 3,
     feature: 'deliveryLimits',
@@ -369,6 +399,12 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
   { bit: 11, feature: 'countedJobData', fields: { jobData: JOB_DATA } },
   { bit: 12, feature: 'countedJobData', fields: { deadDetailBytes: U64 } },
   { bit: 13, feature: 'pausedKeys', fields: { pausedKeys: KEY_PAUSES } },
+  {
+    bit: 14,
+    feature: 'answeredFailures',
+    fields: { redrive: SKIPPING_REDRIVE_TASK },
+    isPresent: ({ redrive }) => redrive?.answers !== undefined,
+  },
 ];
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);

@@ -20,6 +20,8 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
     'It selects the layout of local rows. Packed dedup IDs behave like others, and a snapshot unpacks them.',
   'emptyState: pagedDedupIds':
     'It selects the layout of local rows. Paged dedup IDs behave like others, and a snapshot gives each one a row.',
+  'noteCallingTopic: callingTopics':
+    'It stores a field that no rule reads. Only the `stepsElsewhere` of a delivery depends on it.',
   'decodeMeta: version comparison':
     'Without it, an old store would have its format number, at most 4, as its version. All versions below 5 have the same rules.',
 

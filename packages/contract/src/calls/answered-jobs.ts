@@ -1,0 +1,16 @@
+// The fields with which a redrive skips or includes the jobs whose failure a handler has answered.
+import * as z from 'zod';
+import { integer, object } from '../schemas/fields.ts';
+
+export const includeAnsweredField = [
+  z.boolean('must be true or false').exactOptional(),
+  'Whether to also redrive the children whose failure a handler has [answered](../reference/semantics/durable-steps.md#answered-failures), as with a refund, and the jobs that have died of them. Finished steps do not run again, and the answer is not undone. Default: `false`.',
+] as const;
+
+export const answeredField = [
+  object({
+    children: [integer, 'Number of jobs whose failure a parent or another ancestor has answered.'],
+    parents: [integer, 'Number of jobs that have died of such a child or descendant.'],
+  }).exactOptional(),
+  'The selected dead letters that are skipped unless the request has `includeAnswered`, if there are any.',
+] as const;
