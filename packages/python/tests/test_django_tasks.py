@@ -348,6 +348,15 @@ def test_children_run_on_the_immediate_backend(app: App, name: str) -> None:
     assert getattr(app.tasks, name).enqueue().return_value == [0.5, True, 0.5, None]
 
 
+def test_a_child_returns_its_types_on_both_backends_while_django_reports_json(app: App) -> None:
+    expected = "[{7: (300, b'a')}, Decimal('10')]"
+    app.start()
+    assert reach(app.tasks.quote.enqueue()).return_value == expected
+    assert reach(app.tasks.read_discounts.enqueue()).return_value == {"7": [300, "a"]}
+    app.configure(path=IMMEDIATE)
+    assert app.tasks.quote.enqueue().return_value == expected
+
+
 @pytest.mark.parametrize("name", ["ship", "ship_async"])
 @pytest.mark.parametrize(("answer", "attempts"), [("raise", 1), ("retry", 2)])
 def test_the_final_error_of_a_step_finishes_its_task_once(

@@ -38,7 +38,7 @@ def test_a_handler_cannot_catch_an_exceeded_total(
     def handle(job: rrmq.Job) -> None:
         for name in "ab":
             with suppress(Exception):
-                job.call(name, "child", 1) if has_children else job.step(name, str, LARGEST)
+                len(job.call(name, "child", 1) if has_children else job.step(name, str, LARGEST))
 
     outcome = run_handler(handle, children={"child": LARGEST})
     assert (outcome.state, outcome.failures) == ("dead", 1)

@@ -52,7 +52,7 @@ async def test_a_cancelled_wait_loses_no_signal(async_topic: rrmq.AsyncTopic) ->
         return await anext(messages), await anext(job.signals("message"))
 
     async_topic.start(handle)
-    assert await async_topic.publish_and_wait(1, timeout=TIMEOUT) == ["a", "b"]
+    assert await async_topic.publish_and_wait(1, timeout=TIMEOUT) == ("a", "b")
 
 
 def test_misuse_is_explained(topic: rrmq.Topic) -> None:

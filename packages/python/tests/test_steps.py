@@ -49,7 +49,7 @@ def test_a_resumed_job_sees_the_same_values_and_errors(cluster: Cluster, topic: 
     assert cluster.wait_for_state(topic.name, id, "waiting")["progress"] == "waiting"
     assert topic.signal(id, "go", "yes")
     assert topic.wait_for(id, timeout=TIMEOUT) == "yes"
-    assert seen == [["2020-01-01", 0], (51, "declined with 51")] * 2
+    assert seen == [(date(2020, 1, 1), 0), (51, "declined with 51")] * 2
     assert calls == ["charge"] * 2
 
 
@@ -90,7 +90,7 @@ def test_a_snooze_in_a_step_passes_except_exception(topic: rrmq.Topic, is_raised
             return "refunded"
 
     topic.start(handle)
-    assert topic.publish_and_wait(1, timeout=TIMEOUT) == ["shipped", 1]
+    assert topic.publish_and_wait(1, timeout=TIMEOUT) == ("shipped", 1)
 
 
 def test_a_step_with_a_policy_gets_every_keyword(topic: rrmq.Topic) -> None:
@@ -252,7 +252,7 @@ def test_the_handler_of_a_dead_letter_topic_has_its_own_key_and_is_warned(
     [
         (lambda job: job.step_attempt, "inside a step function"),
         (lambda job: job.step("a", job.publish, "b", 1), "outside of job.step"),
-        (lambda job: job.step("a", set), "cannot be recorded"),
+        (lambda job: job.step("a", object), "Stop using or returning the value"),
         (lambda job: job.step("a", asyncio.sleep, 0), "connect_async"),
         (lambda job: job.call("a", "missing", 1), "missing"),
     ],

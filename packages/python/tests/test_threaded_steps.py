@@ -143,5 +143,5 @@ def test_a_timed_out_function_ends_before_its_next_attempt(topic: rrmq.Topic) ->
 
     topic.start(handle)
     text = 'Step "ship" did not finish within its timeout of 0.01 s.'
-    assert topic.publish_and_wait(1, timeout=TIMEOUT) == [text, False]
+    assert topic.publish_and_wait(1, timeout=TIMEOUT) == (text, False)
     assert events == ["start", "end"] * 2

@@ -36,6 +36,7 @@ import { someStrictSteps } from './support/some-strict-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
 import { someTenantSteps } from './support/some-tenants.ts';
 import { someThrownErrors } from './support/some-thrown-errors.ts';
+import { someTypedResults } from './support/some-typed-results.ts';
 import { someUniqueSteps } from './support/some-unique-jobs.ts';
 import {
   RAISE,
@@ -210,6 +211,7 @@ describe('the machine', () => {
     ],
     ['any history with thrown errors', someThrownErrors.map((steps) => [RAISE, ...steps])],
     ['any history with digests of children', someChildDigests.map((steps) => [RAISE, ...steps])],
+    ['any history with typed results', someTypedResults.map((steps) => [RAISE, ...steps])],
     ['any history with strict steps', someStrictSteps.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that close their waits',

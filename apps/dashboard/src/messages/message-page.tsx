@@ -209,7 +209,7 @@ function RedriveParked(
 }
 
 function Result({ id, resultText, droppedResult }: Message) {
-  if (droppedResult !== undefined)
+  if (droppedResult !== undefined && resultText === undefined)
     return (
       <section class="card" aria-labelledby="result">
         <h2 id="result">Result</h2>

@@ -17,7 +17,8 @@ interface Props {
 export function StepResult({ job, step }: Props) {
   const { resultText, resultBytes } = step;
   const [isOpen, setOpen] = useState(false);
-  if (resultText === undefined && resultBytes === undefined) return null;
+  if (resultText === undefined && resultBytes === undefined)
+    return step.droppedResult ? <>The result was not stored. {step.droppedResult.reason}</> : null;
   if (resultText !== undefined && resultText.length <= INLINE_RESULT_CHARS_MAX)
     return <code>{resultText}</code>;
   return (

@@ -8,6 +8,7 @@ import { invalidCall } from '../common/error.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { encodeJson } from '../transport/body-json.ts';
 import { parseJson } from '../transport/reply.ts';
+import { type TypedJson, encodeTyped } from './result-types.ts';
 
 /** Unlike `instanceof`, a registered symbol also works for a value from another copy of the SDK. */
 const TEXT = Symbol.for('rrmq.raw-json');
@@ -34,11 +35,26 @@ export class RawJson {
 }
 
 /**
- * Serializes the result of a job.
+ * Serializes the result of a job or a step, with its types.
  * @throws {RrmqError} `invalid-body` if serializing would lose data or the value is nested too deeply, or `body-too-large`.
  */
-export const encodeResult = (result: unknown): string =>
-  encodeValue('result', result, LARGE_RESULT_BYTES_MAX);
+export function encodeResult(result: unknown): TypedJson {
+  const text = findRawText(result);
+  const typed = text === undefined ? encodeTyped(result) : { json: text };
+  checkJson('result', typed.json, LARGE_RESULT_BYTES_MAX);
+  return typed;
+}
+
+/** Returns the members of an ack or a step update that hold a result, each with a leading comma. */
+export function toResultMembers({ json, resultTypes, typesRequired }: TypedJson): string {
+  if (resultTypes === undefined) return `,"result":${json}`;
+  const required = typesRequired === true ? ',"typesRequired":true' : '';
+  return `,"result":${json},"resultTypes":${JSON.stringify(resultTypes)}${required}`;
+}
+
+/** Serializes a property of an error, which keeps no types. Throws like `encodeResult`. */
+export const encodeErrorData = (value: unknown): string =>
+  encodeValue('data', value, LARGE_RESULT_BYTES_MAX);
 
 /** Returns whether a serialized result exceeds `RESULT_BYTES_MAX`. */
 export const isLargeResult = (json: string): boolean => !fits(json, RESULT_BYTES_MAX);
@@ -59,9 +75,13 @@ export const encodeProgress = (progress: unknown): string =>
 const fits = (json: string, bytesMax: number): boolean =>
   json.length * 3 <= bytesMax || utf8Length(json) <= bytesMax;
 
-function encodeValue(name: string, value: unknown, bytesMax: number, depthMax = DEPTH_MAX): string {
-  const json =
-    (value as Partial<RawJson> | null | undefined)?.[TEXT] ?? encodeJson(name, value, RULES);
+const findRawText = (value: unknown): string | undefined =>
+  (value as Partial<RawJson> | null | undefined)?.[TEXT];
+
+const encodeValue = (name: string, value: unknown, bytesMax: number, depthMax?: number): string =>
+  checkJson(name, findRawText(value) ?? encodeJson(name, value, RULES), bytesMax, depthMax);
+
+function checkJson(name: string, json: string, bytesMax: number, depthMax = DEPTH_MAX): string {
   if (isTooDeep(json, depthMax)) {
     const text = `The ${name} is nested more than ${depthMax} levels deep. Flatten it, or send it as a string.`;
     throw invalidCall('invalid-body', text);

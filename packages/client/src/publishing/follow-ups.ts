@@ -2,8 +2,9 @@ import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, RESULT_BYTES_MAX } from '@rrmq/c
 import { RrmqError, invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
-import { isLargeResult } from '../messages/json-value.ts';
+import { isLargeResult, toResultMembers } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
+import type { TypedJson } from '../messages/result-types.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { isBinary } from '../transport/body-json.ts';
 import {
@@ -41,13 +42,13 @@ export interface AckPayload {
 const NO_TOPICS: readonly string[] = [];
 
 /** Returns the payload of an ack that has a serialized result and no follow-up messages. */
-export function resultPayload(result: string | undefined): AckPayload | undefined {
+export function resultPayload(result: TypedJson | undefined): AckPayload | undefined {
   if (result === undefined) return undefined;
-  const members = `,"result":${result}`;
+  const members = toResultMembers(result);
   return {
     members,
     bytes: utf8Length(members),
-    hasLargeResult: isLargeResult(result),
+    hasLargeResult: isLargeResult(result.resultTypes === undefined ? result.json : members),
     topics: NO_TOPICS,
     validation: undefined,
   };
@@ -98,7 +99,7 @@ export class FollowUps {
    * Returns the payload of an ack with these messages and a serialized result.
    * @throws {RrmqError} `body-too-large` if a large result does not fit next to the messages.
    */
-  payload(result: string | undefined): AckPayload | undefined {
+  payload(result: TypedJson | undefined): AckPayload | undefined {
     const plain = resultPayload(result);
     if (this.#messages.length === 0) return plain;
     const bytes = (plain?.bytes ?? 0) + this.#bytes;

@@ -1,6 +1,7 @@
 /** Reads the outcomes of the children of a `job.callMany`, which its step does not contain. */
 import { Reject } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { restoreTypes, validateRestored } from '../messages/result-types.ts';
 import type { FanOutOperation } from './operations.ts';
 import { type StepError, recordChildError, restoreChildError } from './step-errors.ts';
 import type { RecordedStep } from './step-journal.ts';
@@ -24,10 +25,10 @@ export const lacksOutcomes = (step: RecordedStep, outcomes: ChildOutcomes | unde
 
 /** Returns the outcomes, or `undefined` if an operator has redriven a child since the step finished. */
 export async function readOutcomes(
-  parts: JobParts,
-  id: string,
+  { parts, id }: { readonly parts: JobParts; readonly id: string },
   step: RecordedStep,
   { children, validate }: FanOutOperation,
+  createPlaceholder: (reason: string) => unknown,
 ): Promise<ChildOutcomes | undefined> {
   const outcomes: ChildOutcomes = {
     order: step.order,
@@ -37,13 +38,16 @@ export async function readOutcomes(
   };
   const { all, failures } = outcomes;
   for await (const page of listChildren(parts, id, step.name)) {
-    for (const { index, result, resultDropped, reason = '', ...child } of page) {
-      if (resultDropped === true) outcomes.droppedReason ??= reason;
+    for (const listed of page) {
+      const { index, result, droppedResult, resultDropped, reason = '', ...child } = listed;
+      if (resultDropped === true && droppedResult === undefined) outcomes.droppedReason ??= reason;
       if (child.state === 'completed') {
+        const isMissing = result === undefined && droppedResult !== undefined;
+        const value = isMissing ? createPlaceholder(droppedResult.reason) : restoreTypes(listed);
         all[index] =
-          validate === undefined
-            ? { status: 'fulfilled', value: result }
-            : await settleValidation(validate(result));
+          validate === undefined || isMissing
+            ? { status: 'fulfilled', value }
+            : await settleValidation(validateRestored(validate, value, result));
       } else if (child.state === 'dead' || child.state === 'removed') {
         const own = { ...step, child, reason };
         const recorded = recordChildError(own, index);

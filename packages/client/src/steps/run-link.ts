@@ -135,7 +135,7 @@ export class RunLink {
    * Pauses before the next turn repeats a refused request. Returns `false` if a stopping consumer
    * has waited long enough.
    */
-  async outlastFullDisk(error: unknown): Promise<boolean> {
+  async outlastRefusal(error: unknown): Promise<boolean> {
     const host = this.#host;
     if (this.#lifecycle.state.kind === 'suspending')
       this.#lifecycle.leaveSuspension(this.#lifecycle.state.suspension);

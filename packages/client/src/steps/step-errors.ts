@@ -8,7 +8,7 @@ import {
 } from '../handlers/failure-text.ts';
 import { Reject, RetryLater, classNameOf } from '../handlers/handler-errors.ts';
 import { JSON_TYPE } from '../messages/detached-bodies.ts';
-import { encodeResult } from '../messages/json-value.ts';
+import { encodeErrorData } from '../messages/json-value.ts';
 import type { NewMessage } from '../messages/message-codec.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { JobFailed } from '../waiting/job-results.ts';
@@ -88,7 +88,7 @@ function copyProperties(
     const value = propertyOf(source, key);
     if (value === undefined) continue;
     try {
-      const member = `${JSON.stringify(key)}:${encodeResult(value)}`;
+      const member = `${JSON.stringify(key)}:${encodeErrorData(value)}`;
       if (utf8Length(member) >= leftBytes) continue;
       leftBytes -= utf8Length(member) + 1;
       members.push(member);

@@ -3,30 +3,44 @@ import type { StandardSchema } from '../common/schema.ts';
 import type { TopicDefinition } from '../common/topic-definition.ts';
 import type { RawJson } from '../messages/json-value.ts';
 
-/** The type of a value after it has been stored as JSON. For example, a `Date` becomes a string. */
+/**
+ * The type of a value after it has been recorded. Dates, maps, sets and bytes are restored, but an
+ * instance of another class loses its methods. An HTTP response or a blob cannot be recorded.
+ */
 export type Recorded<Value> = unknown extends Value
   ? Value
-  : Value extends RawJson
+  : Value extends RawJson | { arrayBuffer(): unknown }
     ? unknown
-    : Value extends { toJSON(): infer Json }
-      ? Json
-      : Value extends bigint
-        ? bigint | number
-        : Value extends string | number | boolean
-          ? Value
-          : Value extends readonly unknown[]
-            ? { [Index in keyof Value]: RecordedItem<Value[Index]> }
-            : Value extends object
-              ? {
-                  [
-                    Name in keyof Value as Value[Name] extends (...args: never[]) => unknown
-                      ? unknown extends Value[Name]
-                        ? Name
-                        : never
-                      : Name
-                  ]: Recorded<Value[Name]>;
-                }
-              : Value;
+    : Value extends ArrayBufferView | ArrayBuffer
+      ? Value
+      : Value extends Date
+        ? Date
+        : Value extends { toJSON(): infer Json }
+          ? Recorded<Json>
+          : Value extends ReadonlyMap<infer Key, infer Item>
+            ? Map<RecordedMember<Key>, RecordedMember<Item>>
+            : Value extends ReadonlySet<infer Item>
+              ? Set<RecordedMember<Item>>
+              : Value extends bigint
+                ? bigint | number
+                : Value extends string | number | boolean
+                  ? Value
+                  : Value extends readonly unknown[]
+                    ? { [Index in keyof Value]: RecordedItem<Value[Index]> }
+                    : Value extends object
+                      ? {
+                          [
+                            Name in keyof Value as Value[Name] extends (...args: never[]) => unknown
+                              ? unknown extends Value[Name]
+                                ? Name
+                                : never
+                              : Name
+                          ]: Recorded<Value[Name]>;
+                        }
+                      : Value;
+
+/** A map or a set keeps even a small `bigint`. */
+type RecordedMember<Item> = Item extends bigint ? Item : Recorded<Item>;
 
 /** JSON stores `undefined` in an array as `null`. */
 type RecordedItem<Item> = Item extends void ? null : Recorded<Item>;
@@ -87,6 +101,6 @@ export interface StepContext {
 export type JobStep = JobStepBody;
 
 /** The state, progress and steps of a watched job. */
-export interface JobStatus<Result = unknown> extends Omit<JobStatusBody, 'result'> {
+export interface JobStatus<Result = unknown> extends Omit<JobStatusBody, 'result' | 'resultTypes'> {
   readonly result?: Result;
 }

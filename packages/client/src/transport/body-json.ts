@@ -17,13 +17,18 @@ interface JsonRules {
   readonly refusesBuffers?: boolean;
   /** Whether to reject `undefined` in an array. */
   readonly refusesUndefined?: boolean;
+  /**
+   * Returns the JSON form of a value. `serialized` is the value after `toJSON`. Unless the whole
+   * value is plain JSON without dates, this is called for each of its parts, in the order of the text.
+   */
+  readonly convert?: (holder: unknown, given: unknown, serialized: unknown) => unknown;
 }
 
 /**
  * Returns true if `value` is certain to serialize without loss. This is a cheap check, and `false` means only that the
  * full check is needed.
  */
-export function isPlain(value: unknown, depth = 0): boolean {
+export function isPlain(value: unknown, allowsDates = true, depth = 0): boolean {
   switch (typeof value) {
     case 'string':
     case 'boolean':
@@ -31,30 +36,33 @@ export function isPlain(value: unknown, depth = 0): boolean {
     case 'number':
       return Number.isFinite(value);
     case 'object':
-      return value === null || (depth < PLAIN_DEPTH_MAX && hasPlainParts(value, depth + 1));
+      return (
+        value === null || (depth < PLAIN_DEPTH_MAX && hasPlainParts(value, allowsDates, depth + 1))
+      );
     default:
       return false;
   }
 }
 
 /** Checks the members of an object or array. Skipping the recursive call for strings saves about 20% of the time. */
-function hasPlainParts(value: object, depth: number): boolean {
+function hasPlainParts(value: object, allowsDates: boolean, depth: number): boolean {
   if (Array.isArray(value)) {
     // `every` would skip the holes in a sparse array.
     for (let index = 0; index < value.length; index++) {
       const part: unknown = value[index];
-      if (typeof part !== 'string' && !isPlain(part, depth)) return false;
+      if (typeof part !== 'string' && !isPlain(part, allowsDates, depth)) return false;
     }
     return true;
   }
   const prototype = parentOf(value);
   const isInstance = prototype !== Object.prototype && prototype !== null;
-  if (isInstance && !isDataClass(prototype)) return isValidDate(value);
+  if (isInstance && !isDataClass(prototype)) return allowsDates && isValidDate(value);
   let isEmpty = true;
   for (const name in value) {
     isEmpty = false;
     const part = (value as Record<string, unknown>)[name];
-    if (typeof part !== 'string' && part !== undefined && !isPlain(part, depth)) return false;
+    if (typeof part !== 'string' && part !== undefined && !isPlain(part, allowsDates, depth))
+      return false;
   }
   return !isEmpty || !isInstance;
 }
@@ -86,7 +94,7 @@ const isValidDate = (value: object): boolean =>
   value instanceof Date && parentOf(value) === Date.prototype && Number.isFinite(value.getTime());
 
 /** Returns a value's built-in type, such as `Map`. Unlike `instanceof`, this works for values from other realms. */
-const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+export const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 export function isArrayBuffer(value: object): value is ArrayBufferLike {
   return 'byteLength' in value && /^(?:Shared)?ArrayBuffer$/.test(tagOf(value));
@@ -133,24 +141,26 @@ export function encodeOptions(options: unknown): string {
  * @throws {RrmqError} `invalid-body` if data would be lost. The message gives the path and type of the offending value.
  */
 export function encodeJson(name: string, value: unknown, rules?: JsonRules): string {
-  if (isPlain(value)) return JSON.stringify(value);
+  if (isPlain(value, rules?.convert === undefined)) return JSON.stringify(value);
   const paths = new Map<unknown, string>();
   // `JSON.stringify` calls the replacer for a parent before its children, with `this` set to the containing object.
   function checked(
     this: Readonly<Record<string, unknown>>,
     key: string,
-    serialized: unknown,
+    replaced: unknown,
   ): unknown {
+    const given = this[key];
+    const serialized = rules?.convert ? rules.convert(this, given, replaced) : replaced;
     const holder = paths.get(this);
     // In a patch, `maxFailures: null` would restore a default that is not unlimited.
     if (serialized === Infinity && rules?.unlimitedFields?.has(key) === true)
       return key === 'maxFailures' ? 'unlimited' : null;
     const path = holder === undefined ? name : holder + stepTo(this, key);
-    if (rules?.refusesBuffers === true && isBinary(this[key]))
+    if (rules?.refusesBuffers === true && isBinary(given) && serialized === replaced)
       throw notJson(`${path} is binary data. Encode it as base64`);
     const isRequired = holder === undefined || (rules?.refusesUndefined && Array.isArray(this));
     if (serialized === undefined && !isRequired) return undefined;
-    const loss = describeLoss(this[key], serialized);
+    const loss = describeLoss(given, serialized);
     if (loss !== undefined) throw notJson(`${path} is ${loss}`);
     if (typeof serialized === 'object' && serialized !== null) paths.set(serialized, path);
     return serialized;

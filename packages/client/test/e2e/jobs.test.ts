@@ -125,10 +125,9 @@ describe("a handler's return value", () => {
       })(),
       'invalid-body',
     ],
-    ['a Map', { ids: new Map() }, 'invalid-body'],
-    ['not JSON', { at: new Map() }, 'invalid-body'],
-    ['a Buffer', Buffer.from('hi'), 'invalid-body'],
-    ['an object with a Buffer', { image: Buffer.from('hi') }, 'invalid-body'],
+    ['a Map with NaN', { ids: new Map([[1, NaN]]) }, 'invalid-body'],
+    ['an invalid date', { at: new Date(NaN) }, 'invalid-body'],
+    ['a Buffer that is too large', Buffer.alloc(800_000), 'body-too-large'],
     ['too deep', JSON.parse(nested(509)) as unknown, 'invalid-body'],
     ['raw JSON that is too deep', new RawJson(nested(600)), 'invalid-body'],
   ])('is reported and left out if it is %s', async (_, value, code) => {
@@ -215,10 +214,10 @@ describe('an invalid argument', () => {
   it('fails its message if the error ends a loop', async () => {
     const topic = await topicWith(KEEP, 1);
     const loop = async (): Promise<void> => {
-      for await (const job of topic.consume()) await job.ack({ result: new Map() });
+      for await (const job of topic.consume()) await job.ack({ result: NaN });
     };
-    await expect(loop()).rejects.toThrow('is a Map');
-    expect((await listed(topic, 'dead'))[0]?.history[0]?.reason).toContain('is a Map');
+    await expect(loop()).rejects.toThrow('is NaN');
+    expect((await listed(topic, 'dead'))[0]?.history[0]?.reason).toContain('is NaN');
   });
 
   it('leaves a manual delivery usable', async () => {

@@ -11,8 +11,8 @@ import {
 } from '../schemas/fields.ts';
 import { CHILDREN_MAX, CHILD_RESULTS_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { stepName, stepState } from './flows.ts';
-import { droppedResultField } from './messages.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
+import { resultDetailFields } from './result-fields.ts';
 import { singleToken } from './settling.ts';
 import { onlyTrue } from './step-bodies.ts';
 import { RESUMED_TOKEN } from './steps.ts';
@@ -23,10 +23,10 @@ const childSchema = object({
   id: [anyString, 'ID of the child.'],
   state: stepState,
   result: [z.unknown().exactOptional(), 'Result of a completed child, if it has one.'],
-  droppedResult: droppedResultField,
+  ...resultDetailFields,
   resultDropped: [
     onlyTrue,
-    `Present if the child has completed, but the results of its step would have exceeded ${CHILD_RESULTS_BYTES_MAX} bytes. It then counts as failed.`,
+    `Present if the child has completed, but the results of its step would have exceeded ${CHILD_RESULTS_BYTES_MAX} bytes. It then counts as failed. It also accompanies \`droppedResult\`, so that the SDKs of release 0.1.0 stop.`,
   ],
   reason: [anyString.exactOptional(), 'Why the child failed.'],
 });

@@ -21,6 +21,7 @@ import {
 } from '../schemas/limits.ts';
 import { cascadeFields } from './cascades.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
+import { resultDetailFields } from './result-fields.ts';
 
 export const stepName = shortText(STEP_NAME_BYTES_MAX);
 const { key, attributes, dedupId } = requestFields('publish');
@@ -184,14 +185,14 @@ export const flowSchema = object({
 export type FlowBody = z.infer<typeof flowSchema>;
 
 /** `GET /v1/flows/{id}/steps/{step}` */
-export const flowStepSchema = object({ ...stepFields, result });
+export const flowStepSchema = object({ ...stepFields, result, ...resultDetailFields });
 
 export type FlowStepBody = z.infer<typeof flowStepSchema>;
 
 /** `GET /v1/topics/{topic}/messages/{id}/dependencies` */
 export const dependencyPageSchema = object({
   dependencies: [
-    z.array(object({ ...stepIdentity, state: stepState, result })),
+    z.array(object({ ...stepIdentity, state: stepState, result, ...resultDetailFields })),
     'The steps that the message depends on.',
   ],
   nextCursor,
@@ -328,7 +329,7 @@ export const flowEndpoints = {
       'The list is empty for a message that is not part of a flow. A client token needs the `read` scope on the topic of this message. If a dependency was moved to a topic outside the flow and has a result, the token also needs that scope on that topic.',
     access: 'read',
     answeredBy: 'any-node',
-    parameters: ['pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
+    parameters: ['readsTypes', 'pageCursor', 'consistency', 'minIndex', 'timeoutMs'],
     body: undefined,
     replies: { 200: dependencyPageSchema },
     errors: ['unknown-topic', 'unknown-message', 'unknown-flow', 'not-committed-in-time'],

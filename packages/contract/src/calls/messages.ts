@@ -20,25 +20,10 @@ import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { answeredField, includeAnsweredField } from './answered-jobs.ts';
 import { cascadeFields } from './cascades.ts';
 import { checkMessage, requestFields } from './publishing.ts';
+import { resultDetailFields } from './result-fields.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
 
 const deathReason = z.enum(['failures', 'rejected', 'expired', 'overflow']);
-
-const droppedResultFields = {
-  reason: [anyString, 'Why the result could not be stored.'],
-  incidental: [
-    z.boolean().exactOptional(),
-    'Whether the value was not data, like a logger or a connection. The SDKs then warn a waiting caller instead of failing it.',
-  ],
-} as const;
-
-/** The `droppedResult` of an ack. */
-export const newDroppedResultSchema = strictObject(droppedResultFields);
-
-export const droppedResultField = [
-  object(droppedResultFields).exactOptional(),
-  'Replaces `result` if the job completed with a result that could not be stored.',
-] as const;
 
 export const crashesField = [
   integer.exactOptional(),
@@ -215,7 +200,7 @@ export const peekedSchema = object({
     'Name of the worker that acked the message or that holds its lease. Only the leader knows who holds a lease, so use `consistency=leader`.',
   ],
   result: [z.unknown().exactOptional(), 'Result that the message was acked with.'],
-  droppedResult: droppedResultField,
+  ...resultDetailFields,
   resultBytes: [
     integer.exactOptional(),
     'Size of the result. Replaces `result` if the result is longer than the requested `preview`.',

@@ -21,8 +21,8 @@ import {
   REASON_BYTES_MAX,
   LARGE_RESULT_BYTES_MAX,
 } from '../schemas/limits.ts';
-import { newDroppedResultSchema } from './messages.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
+import { newDroppedResultSchema, newResultTypeFields } from './result-fields.ts';
 
 const token = [tokenSchema, 'Lease token of the delivery.'] as const;
 const reason = [
@@ -56,6 +56,7 @@ const ackFields = {
     z.unknown().exactOptional(),
     `Result of at most ${LARGE_RESULT_BYTES_MAX} bytes. It is stored if the topic has \`retention\` or the message is a flow step.`,
   ],
+  ...newResultTypeFields,
   droppedResult: [
     newDroppedResultSchema.exactOptional(),
     `Explains why the job's result cannot be sent, and is stored in its place. The reason is truncated to ${REASON_BYTES_MAX} bytes. It is ignored if there is a \`result\`.`,

@@ -26,6 +26,11 @@ import {
 } from '../schemas/limits.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
+import {
+  newDroppedResultSchema,
+  newResultTypeFields,
+  resultDetailFields,
+} from './result-fields.ts';
 
 const kinds = ['run', 'call', 'calls', 'signal', 'sleep'] as const;
 const phases = [
@@ -83,6 +88,9 @@ const SHARED_FIELDS = ['after', 'within', 'behind', 'rank', 'guarded', 'thrownAf
 const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>> = {
   run: [
     'result',
+    'resultTypes',
+    'typesRequired',
+    'droppedResult',
     'error',
     'caught',
     'runMs',
@@ -161,6 +169,11 @@ export const stepUpdateSchema = strictObject({
   result: [
     z.unknown().exactOptional(),
     `Result of a \`run\`, of at most ${LARGE_RESULT_BYTES_MAX} bytes.`,
+  ],
+  ...newResultTypeFields,
+  droppedResult: [
+    newDroppedResultSchema.exactOptional(),
+    'Completes a `run` whose function has succeeded, but whose result cannot be sent.',
   ],
   error: [
     strictObject(errorFields).exactOptional(),
@@ -251,6 +264,8 @@ export const stepUpdateSchema = strictObject({
     reject('children', `must have ${CHILD_DIGEST_CHARS} characters in digests.each for each child`);
   if ('started' in fields && ('result' in fields || 'error' in fields))
     reject('started', 'cannot be combined with result or error');
+  if ('droppedResult' in fields && ['result', 'error', 'started'].some((name) => name in fields))
+    reject('droppedResult', 'cannot be combined with result, error or started');
   for (const field of ['caught', 'answered', 'unrelated', 'attempt', 'retryInMs', 'exhausted'])
     if (field in fields && !('error' in fields)) reject(field, 'requires error');
   if ('unrelated' in fields && fields.caught === true)
@@ -350,13 +365,14 @@ export const jobStepSchema = object({
     z.unknown().exactOptional(),
     'Result of the step, or payload of the signal. Only the list of steps and `changes` include it.',
   ],
+  ...resultDetailFields,
   resultBytes: [
     integer.exactOptional(),
     'Size of a result that was left out because of `maxResultBytes`.',
   ],
   resultDropped: [
     onlyTrue,
-    'Present if a child has completed, but its result did not fit into the total limit of its job or its `calls` step.',
+    'Present if a child has completed, but its result did not fit into the total limit of its job or its `calls` step. It also accompanies `droppedResult`, so that the SDKs of release 0.1.0 stop.',
   ],
 });
 export type JobStepBody = z.infer<typeof jobStepSchema>;

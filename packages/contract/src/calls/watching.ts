@@ -17,7 +17,8 @@ import {
   WAITS_PER_CALL_MAX,
 } from '../schemas/limits.ts';
 import type { FlowBody } from './flows.ts';
-import { type PeekedBody, droppedResultField } from './messages.ts';
+import type { PeekedBody } from './messages.ts';
+import { resultDetailFields } from './result-fields.ts';
 import type { JobStepBody } from './step-bodies.ts';
 
 /** The data of an event about a watched job. */
@@ -33,6 +34,7 @@ export interface JobStatusBody {
   readonly reason?: string;
   readonly progress?: unknown;
   readonly result?: unknown;
+  readonly resultTypes?: unknown;
   /** Replaces `result` if the job completed with a result that could not be stored. */
   readonly droppedResult?: PeekedBody['droppedResult'];
   /** Counts the children of the job, once it has called any. */
@@ -150,7 +152,7 @@ export const watchingEndpoints = {
             object({
               id: [anyString, 'The ID as it was given in the request.'],
               result: [z.unknown().exactOptional(), 'The result, if the job has one.'],
-              droppedResult: droppedResultField,
+              ...resultDetailFields,
             }),
           ),
           'The completed jobs.',

@@ -198,6 +198,13 @@ export const v1Parameters = {
     summary:
       'If `true`, omit the flow of a durable job that is itself a child of another job or a step of another flow.',
   },
+  readsTypes: {
+    in: 'query',
+    name: 'types',
+    schema: trueOrFalse,
+    summary:
+      'Set it to `true` to accept results that were sent with `typesRequired`. Otherwise, such a result fails the request, so that the SDKs of release 0.1.0 do not misread it.',
+  },
   onlyFailed: {
     in: 'query',
     name: 'failed',

@@ -174,6 +174,8 @@ export const CRON_LENGTH_MAX = 256;
 export const RESULT_BYTES_MAX = 65_536;
 /** Maximum size of the JSON result of an ack or a durable step. */
 export const LARGE_RESULT_BYTES_MAX = 1_048_576;
+/** Maximum size of the types that are stored beside a result. They are never much larger than its JSON. */
+export const RESULT_TYPES_BYTES_MAX = 1_048_576;
 /** Maximum total size of the results above `RESULT_BYTES_MAX` that the steps and children of one job return. */
 export const JOB_RESULTS_BYTES_MAX = 67_108_864;
 /** Maximum size of the JSON progress of a message. */

@@ -9,7 +9,11 @@ import {
   explainDroppedResult,
   isChildPosition,
   isDroppedResult,
+  isTypedResult,
+  readResultTypes,
+  requiresTypes,
   toChildIndex,
+  withoutResultTypes,
 } from '@rrmq/queue/internal';
 import { overridesBody } from './retry-fields.ts';
 import { typedAttributesBody } from './typed-attributes.ts';
@@ -35,9 +39,32 @@ export function fieldsText(fields: object): string {
   return text === '' ? '' : `,${text}`;
 }
 
+/** The SDKs of release 0.1.0 stop at a dropped result, and show its reason. */
+export const TYPES_REQUIRED_REASON =
+  'The result has a type that only an SDK of release 0.2.0 or later can restore. Upgrade the SDK, and redrive any job that has died of this.';
+
+/** Returns the fields of a step or a child that stop the SDKs of release 0.1.0, if they would misread its result. */
+export function describeUnreadable(
+  result: Buffer | undefined,
+): { resultDropped: true; reason: string } | undefined {
+  if (requiresTypes(result)) return { resultDropped: true, reason: TYPES_REQUIRED_REASON };
+  if (!isDroppedResult(result)) return undefined;
+  const reason =
+    'It has completed without a value. An SDK of release 0.2.0 or later can continue the job after a redrive.';
+  return { resultDropped: true, reason };
+}
+
+function typedResultText(stored: Buffer): string {
+  const json = withoutResultTypes(stored).toString();
+  const text = `,"result":${json},"resultTypes":${readResultTypes(stored).toString()}`;
+  if (!requiresTypes(stored)) return text;
+  return text + fieldsText({ droppedResult: { reason: TYPES_REQUIRED_REASON } });
+}
+
 /** Serializes a property whose value is stored JSON, preceded by a comma. Returns nothing if there is no value. */
 export function storedText(name: 'result' | 'progress', json: Buffer | undefined): string {
   if (json === undefined) return '';
+  if (isTypedResult(json)) return typedResultText(json);
   return isDroppedResult(json)
     ? `,"droppedResult":${explainDroppedResult(json)}`
     : `,"${name}":${json.toString()}`;
@@ -64,9 +91,10 @@ export function jobText(job: JobFields): string {
 
 /** Serializes a result, or its preview if it is longer than `previewBytes`. */
 export function resultText(result: Buffer | undefined, previewBytes = Infinity): string {
-  if (result === undefined || result.length <= previewBytes || isDroppedResult(result))
+  const json = result && withoutResultTypes(result);
+  if (json === undefined || json.length <= previewBytes || isDroppedResult(json))
     return storedText('result', result);
-  return fieldsText({ resultBytes: result.length, resultPreview: textStart(result, previewBytes) });
+  return fieldsText({ resultBytes: json.length, resultPreview: textStart(json, previewBytes) });
 }
 
 /** Decodes the start of UTF-8 text, without a trailing partial character. */

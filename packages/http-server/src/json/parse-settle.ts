@@ -18,11 +18,12 @@ type Shape = ReadonlyMap<string, Shape | 'kept'>;
 const shapeOf = (properties: Record<string, Shape | 'kept'>): Shape =>
   new Map(Object.entries(properties));
 
-const ACK = { result: 'kept', publish: shapeOf({ body: 'kept' }) } as const;
+const ACK = { result: 'kept', resultTypes: 'kept', publish: shapeOf({ body: 'kept' }) } as const;
 const SETTLE = { progress: shapeOf({ progress: 'kept' }), ack: shapeOf(ACK) };
 const STEPS = shapeOf({
   steps: shapeOf({
     result: 'kept',
+    resultTypes: 'kept',
     error: shapeOf({ data: 'kept' }),
     message: shapeOf({ body: 'kept' }),
   }),

@@ -1,7 +1,12 @@
 // The filters that listing, searching, exporting and bulk changes share.
 import { isUtf8 } from 'node:buffer';
 import type { Attributes, QueueView } from '@rrmq/queue';
-import { type PeekRange, type PeekedMessage, toLogTime } from '@rrmq/queue/internal';
+import {
+  type PeekRange,
+  type PeekedMessage,
+  toLogTime,
+  withoutResultTypes,
+} from '@rrmq/queue/internal';
 import { explainFatalFailure } from '../json/death-reason.ts';
 import { idText } from '../json/job-ids.ts';
 import { findCause, findLabel, lastReason } from '../reasons/reason-groups.ts';
@@ -191,7 +196,7 @@ function matchText(
   };
   const inCompletion: Matcher = ({ completion }) =>
     has(completion?.worker) ||
-    (completion?.result !== undefined && inJson(completion.result.toString()));
+    (completion?.result !== undefined && inJson(withoutResultTypes(completion.result).toString()));
   const inReason = matchFailures(queue, search);
   const inFields: Matcher = (peeked, topicNumber) =>
     hasId(peeked, topicNumber, search) ||

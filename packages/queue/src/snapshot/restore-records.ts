@@ -2,10 +2,10 @@ import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/c
 import type { Sliced } from '../lifecycle/slices.ts';
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
-import { isDroppedResult } from '../message/dropped-result.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { messagesFeature, typedCostOf } from '../message/job-fields.ts';
 import { type Message, type MessageMeta, reservedIdOf } from '../message/message.ts';
+import { isDroppedResult, isTypedResult } from '../message/stored-result.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
@@ -422,6 +422,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'dead':
       return newerFeature(value.timing ? 'jobIdentity' : 'base', messagesFeature([value.message]));
     case 'completed':
+      if (value.some(({ completion }) => isTypedResult(completion.result))) return 'typedResults';
       return newerFeature(
         value.some(({ completion }) => isDroppedResult(completion.result))
           ? 'droppedResults'
@@ -429,6 +430,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
         messagesFeature(value.map(({ message }) => message)),
       );
     case 'attempt':
+      if (isTypedResult(value.ack?.result)) return 'typedResults';
       if (value.resumesFree) return 'freeResumes';
       if (isDroppedResult(value.ack?.result)) return 'droppedResults';
       if (value.revokedThrough !== undefined) return 'uniqueJobs';

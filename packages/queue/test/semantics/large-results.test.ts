@@ -33,6 +33,20 @@ describeRules('large results', (start) => {
     expect(send(LARGE)).toEqual([isAccepted, isAccepted]);
   });
 
+  it.each([
+    [FEATURES.typedResults - 1, false],
+    [FEATURES.typedResults, true],
+  ])('can have types beyond their limit at version %i: %s', async (version, isAccepted) => {
+    const t = await withLeasedJob(start)({}, version);
+    const { token } = t.delivery('job');
+    const result = `#${LARGEST}\0${LARGEST}`;
+    expect([
+      t.record('job', [step('a', result)]).ok,
+      t.record('job', [step('b', '!{}')]).ok,
+      t.run({ kind: 'settle', topic: 't', settle: [{ action: 'ack', token, result }] }).ok,
+    ]).toEqual([isAccepted, isAccepted, isAccepted]);
+  });
+
   it('of steps and children share a total until a redrive forgets them', async () => {
     const t = await withLeasedJob(start)();
     const count = JOB_RESULTS_BYTES_MAX / LARGE_RESULT_BYTES_MAX;

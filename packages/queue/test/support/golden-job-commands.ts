@@ -673,6 +673,24 @@ const version27: Row[] = [
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
 const version28: Row[] = [
   [
+    'record-steps with a typed result',
+    `01 29 0000 ${LEASE_HEX} 01000000 01 01000000 61 00 06000000 23 7b7d 00 5b5d`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'run', result: Buffer.from('#{}\0[]') }],
+    },
+  ],
+  [
+    'record-steps with a dropped result',
+    `01 29 0000 ${LEASE_HEX} 01000000 01 01000000 61 00 03000000 21 7b7d`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [{ name: 'a', kind: 'run', result: Buffer.from('!{}') }],
+    },
+  ],
+  [
     'record-steps with a thrown error',
     `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 00 00 04 00 0100 02000000 6e6f`,
     {

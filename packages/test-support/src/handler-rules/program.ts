@@ -167,6 +167,8 @@ type Value =
   /** Returns a string of this many `x`. */
   | { readonly text: number }
   | { readonly lengthOf: Program }
+  /** Returns whether a value equals what `make` returns for this name, with the same types. */
+  | { readonly compare: Program; readonly with: string }
   /** Returns a value that JSON cannot express, such as `a generator`. */
   | { readonly make: string };
 

@@ -20,6 +20,7 @@ import { type SettlementOf, checkScope, releaseOf } from '../../handlers/settlem
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { encodeResult } from '../../messages/json-value.ts';
 import type { MessageFields } from '../../messages/message-codec.ts';
+import type { TypedJson } from '../../messages/result-types.ts';
 import type { InputOf, TopicTarget } from '../../publishing/addressed-message.ts';
 import { FollowUps } from '../../publishing/follow-ups.ts';
 import type { CallManyOptions, ChildOptions } from '../../steps/child-options.ts';
@@ -47,8 +48,8 @@ import { noteWait } from './handler-context.ts';
 /** The validated arguments of `ack`. */
 export interface AckContent {
   readonly result: unknown;
-  /** The result as JSON text, if the cluster keeps it. */
-  readonly json: string | undefined;
+  /** The serialized result, if the cluster keeps it. */
+  readonly json: TypedJson | undefined;
   readonly followUps: FollowUps | undefined;
   readonly dropped: AckOptions['droppedResult'];
 }
@@ -230,8 +231,11 @@ export class Delivery<Body = unknown, Result = unknown> {
   }
 
   /**
-   * Runs `work` and records its result, a JSON value of at most 1 MiB. When the job is retried or resumed, the call
-   * returns the recorded result without running `work`. The name must be unique within the job.
+   * Runs `work` and records its result. When the job is retried or resumed, the call returns the recorded result without
+   * running `work`. The name must be unique within the job.
+   *
+   * The result can have JSON values, dates, maps, sets and bytes, of up to 1 MiB. With any other result, the step still
+   * completes, but returns a placeholder whose use makes the job a dead letter.
    *
    * A failed function is retried with the job's `maxFailures` and `backoff` before the handler sees its error. That error
    * is final. If it escapes the handler, the job becomes a dead letter without another attempt.

@@ -1,6 +1,7 @@
+import { parseExact } from '../../common/exact-json.ts';
 import type { Validator } from '../../common/schema.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
-import { asReceived } from '../../messages/message-codec.ts';
+import { encodeTyped, restoreTypes, validateRestored } from '../../messages/result-types.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import { type Handler, Reject } from './handler-consumer.ts';
 
@@ -14,10 +15,12 @@ export function validatingResults<Body>(
     const result: unknown = await handler(delivery);
     // A handler that settles its own delivery returns nothing.
     if (result === undefined || findReturnedError(result) !== undefined) return result;
-    const validated = await schema.validate(
-      asReceived(result, undefined, 'result').received,
-      'result',
-      delivery.name,
+    const typed = encodeTyped(result);
+    const json = parseExact(typed.json);
+    const validated = await validateRestored(
+      (value) => schema.validate(value, 'result', delivery.name),
+      restoreTypes({ result: json, resultTypes: typed.resultTypes }),
+      json,
     );
     if (validated.ok) return result;
     report(validated.error, delivery);

@@ -6,6 +6,7 @@ import { writeSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { PassThrough, Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import {
   type DeadJob,
   type Delivery,
@@ -81,6 +82,9 @@ const VALUES: Record<string, () => unknown> = {
   'a list of unawaited calls': () => [work()],
   'an unawaited call': work,
   'a value whose JSON is [1]': () => ({ toJSON: () => [1] }),
+  'a date': () => ({ at: new Date(0) }),
+  'sets and bytes': () => [new Set([1]), new Map([[7, new Date(0)]]), Buffer.from([255])],
+  'a response': () => new Response('paid'),
   'a cycle': () => {
     const list: unknown[] = [];
     list.push(list);
@@ -416,6 +420,8 @@ function run(op: Program, scope: Scope): unknown {
   if ('value' in op) return structuredClone(op.value);
   if ('text' in op) return 'x'.repeat(op.text);
   if ('lengthOf' in op) return start(op.lengthOf).then((text) => (text as string).length);
+  if ('compare' in op)
+    return start(op.compare).then((value) => isDeepStrictEqual(value, VALUES[op.with]?.()));
   if ('runs' in op) return worker.count(op.runs);
   if ('field' in op) return Reflect.get(scope.job, op.field);
   if ('reasonHas' in op) return 'death' in scope.job && scope.job.reason.includes(op.reasonHas);

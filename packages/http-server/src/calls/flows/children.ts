@@ -3,7 +3,7 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type Command, type QueueView, commandFeature } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { checkTransfer } from '../../access/transfers.ts';
-import { storedText } from '../../json/job-text.ts';
+import { describeUnreadable, storedText } from '../../json/job-text.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
 import { quote } from '../../replies/error-text.ts';
 import {
@@ -104,7 +104,13 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
     const mayRead = !isHidden(call, child.topic, topics);
     if (!mayRead && result !== undefined) return forbidden('read', child.topic);
     const reason = mayRead ? child.reason : undefined;
-    const fields = JSON.stringify({ index, ...describeChild(child), resultDropped, reason });
+    const fields = JSON.stringify({
+      index,
+      ...describeChild(child),
+      resultDropped,
+      reason,
+      ...describeUnreadable(result),
+    });
     texts.push(`${fields.slice(0, -1)}${storedText('result', result)}}`);
     bytes += fields.length + (result?.length ?? 0);
   }

@@ -10,6 +10,8 @@ from typing import Any
 
 Json = dict[str, Any]
 
+JSON_SCALARS = frozenset({str, int, float, bool, type(None)})
+
 _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[][{},:]')
 _USER_FIELDS = (b'"body"', b'"result"', b'"progress"', b'"data"')
 
@@ -31,6 +33,17 @@ def parse_value(data: bytes) -> Any:
 
 def require_parsed(value: Any) -> Any:
     return parse_value(value.data) if isinstance(value, Unparsed) else value
+
+
+def is_plain(value: Any) -> bool:
+    """Returns whether a value is the same after its conversion to JSON."""
+    kind = type(value)
+    if kind is dict:
+        for key, each in value.items():
+            if type(key) is not str or not (type(each) in JSON_SCALARS or is_plain(each)):
+                return False
+        return True
+    return all(map(is_plain, value)) if kind is list else kind in JSON_SCALARS
 
 
 def check_depth(data: bytes, depth_max: int) -> None:

@@ -98,7 +98,7 @@ def _get_class(value: object) -> object:
     return getattr(value, "__pydantic_generic_metadata__", {}).get("origin") or type(value)
 
 
-def _get_output_key(value: object, name: str) -> str:
+def get_output_key(value: object, name: str) -> str:
     return getattr((get_field_infos(value) or {}).get(name), "serialization_alias", None) or name
 
 
@@ -132,7 +132,7 @@ def find_change(sent: Any, received: Any, to_json: Callable[[Any], Any] | None =
         elif to_json and getattr(sent, "__pydantic_root_model__", False):
             return find_change(sent.root, received, to_json)
         elif to_json and isinstance(received, dict):
-            others = {name: received.get(_get_output_key(sent, name), _MISSING) for name in fields}
+            others = {name: received.get(get_output_key(sent, name), _MISSING) for name in fields}
         else:
             return ""
         return find_in(".{}", ((name, each, others.get(name, _MISSING)) for name, each in fields.items()))
@@ -219,7 +219,7 @@ def restore_input(value: Any, dumped: Any) -> Any:
     infos, restored, moved = get_field_infos(value) or {}, dict(dumped), []
     config = getattr(value, "model_config", None) or getattr(value, "__pydantic_config__", {})
     for name, each in (get_fields(value) or {}).items():
-        if (key := _get_output_key(value, name)) in dumped:
+        if (key := get_output_key(value, name)) in dumped:
             restored[key] = restore_input(each, dumped[key])
             reads_alias = name in infos and config.get("validate_by_alias", True)
             moved.append((_get_input_path(name, infos[name]) if reads_alias else [name], restored[key]))

@@ -127,6 +127,10 @@ class Schema:
                 raise ImportError("Validation needs Pydantic. Run `pip install pydantic`.") from error
             self._adapter = TypeAdapter(annotation)
 
+    @property
+    def is_empty(self) -> bool:
+        return self._adapter is None
+
     def validate(self, value: object) -> Any:
         return value if self._adapter is None else _validate(self._adapter.validate_python, value)
 
@@ -152,6 +156,10 @@ class Schema:
                 yield restore_input(value, _to_jsonable(value))
 
         return self._choose(valid, list_forms(), None)
+
+    def dump_loosely(self, value: object) -> object:
+        """Returns the JSON form of a valid value, without checking that it loads as that value."""
+        return self._dump(value, round_trip=False)
 
     def dump_model(self, model: object) -> object:
         """Works like `dump` for a model without a schema, whose reader may use the model or its JSON form."""

@@ -136,7 +136,7 @@ class AsyncJob(BaseJob[Body]):
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently.
 
         Pass a topic and a body, or a task and its arguments. The child has the task's options, except for a
-        declared `dedup_id`, and the result is in its JSON form.
+        declared `dedup_id`, and its result is restored like that of a step.
 
         With `inherit=True`, the child takes this job's key, priority and attributes, unless it has its own.
         A task that declares a parameter named `inherit` gets that keyword instead.

@@ -96,7 +96,11 @@ class Job(BaseJob[Body]):
         self._thread = threading.get_ident()
 
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
-        """Calls `function` unless the step is already recorded, and returns the result's JSON form.
+        """Calls `function` unless the step is already recorded, and returns its result.
+
+        Standard types such as `Decimal`, dates, sets and tuples are restored. So are the enums, dataclasses
+        and models that the function's return annotation names. If the result cannot be stored, the step still
+        completes, but returns a placeholder whose use makes the job a dead letter.
 
         A failing function is retried with the attempts and the backoff of its job, and obeys a task's
         `retry_on`. The call then raises a copy of the last exception, which is the same on every run. The
@@ -150,7 +154,7 @@ class Job(BaseJob[Body]):
         """Runs a child job and returns its result. Raises `JobFailed` if the child fails permanently.
 
         Pass a topic and a body, or a task and its arguments. The child has the task's options, except for a
-        declared `dedup_id`, and the result is in its JSON form.
+        declared `dedup_id`, and its result is restored like that of a step.
 
         With `inherit=True`, the child takes this job's key, priority and attributes, unless it has its own.
         A task that declares a parameter named `inherit` gets that keyword instead.

@@ -8,10 +8,12 @@ from contextlib import AsyncContextDecorator, ContextDecorator
 from functools import partial
 from types import FunctionType, GeneratorType, MethodType
 
+from .._common.missing import Missing
 from .._common.receipt import Receipt
 from .._errors import Reject
 
-_SCALARS = frozenset({type(None), bool, int, float, str, bytes})
+# Inspecting a placeholder would count as its use.
+_SCALARS = frozenset({type(None), bool, int, float, str, bytes, Missing})
 _COLLECTIONS = (dict, list, tuple, set)
 # Other iterators, such as a database cursor, are the result of finished work.
 _LAZY_KINDS: tuple[tuple[tuple[type, ...], str], ...] = (

@@ -63,15 +63,15 @@ class Message(Generic[Body]):
 
 def encode(value: object, bytes_max: int | None = None) -> bytes:
     """Encodes a request, or a value for display, in which secrets stay masked."""
-    return _check_size(to_json(value, is_for_display=True), bytes_max)
+    return check_json_size(to_json(value, is_for_display=True), bytes_max)
 
 
 def encode_value(value: object, bytes_max: int | None = None) -> bytes:
     """Encodes a value that code will read. Raises `ValueChanged` if a model in it would arrive changed."""
-    return _check_size(to_json(value), bytes_max)
+    return check_json_size(to_json(value), bytes_max)
 
 
-def _check_size(data: bytes, bytes_max: int | None) -> bytes:
+def check_json_size(data: bytes, bytes_max: int | None) -> bytes:
     if bytes_max is not None and len(data) > bytes_max:
         raise ValueError(f"The value has {len(data)} bytes as JSON, but the limit is {bytes_max}.")
     return data

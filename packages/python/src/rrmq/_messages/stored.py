@@ -9,6 +9,7 @@ from typing import Any, Generic, Literal
 from .._common.durations import parse_timestamp
 from .._common.json import Json, require_parsed
 from .codec import Body, Result, TopicCodec
+from .result_reader import list_task_functions, read_result
 
 State = Literal["ready", "delayed", "waiting", "leased", "completed", "dead"]
 
@@ -103,7 +104,7 @@ class StoredMessage(Generic[Body, Result]):
         """The result of a completed job, or `None` if the cluster has none."""
         if "result" not in self._fields:
             return None
-        result: Result = self._codec.result.load(require_parsed(self._fields["result"]))
+        result: Result = read_result(self._fields, self._codec.result, list_task_functions(self._codec.name))
         return result
 
     @property

@@ -8,7 +8,7 @@ from .._errors import RrmqError
 
 
 class LocalJob(Protocol):
-    def read_result(self) -> object: ...
+    def read_result(self) -> Json: ...
 
     def describe(self) -> Json:
         """Returns the job in the form of the HTTP API."""

@@ -8,13 +8,14 @@ from weakref import WeakSet
 
 from .._common.contract import MESSAGES_PER_CALL_MAX
 from .._common.durations import Duration, to_ms
-from .._common.json import Json, parse_response, require_parsed
+from .._common.json import Json, parse_response
 from .._common.log import log
 from .._common.receipt import Receipt
 from .._common.tracing import sending
 from .._errors import JobFailed, RrmqError
 from .._messages.codec import Body, Result, TopicCodec, count_fitting, to_array
 from .._messages.delivery import note_wait
+from .._messages.result_reader import list_task_functions, read_result
 from .._messages.stored import describe_death
 from .._platform.network import LimitReached
 from .._transport.transport import POLL_SECONDS, Transport, topic_path
@@ -75,7 +76,7 @@ class BaseTopic(Generic[Body, Result]):
                 replies.append(each)
         return receipts
 
-    async def _publish_and_wait(self, message: bytes, timeout: Duration | None) -> object:
+    async def _publish_and_wait(self, message: bytes, timeout: Duration | None) -> Json:
         to_ms(timeout or 0)  # An invalid timeout must fail before the message is published.
         if not (await self._sender.get(topic_path(self.name)))["settings"].get("retention"):
             text = f'Topic "{self.name}" has no retention, so it keeps no results. Nothing was published.'
@@ -87,7 +88,7 @@ class BaseTopic(Generic[Body, Result]):
             error.outcome = "unknown"
             raise
 
-    async def _wait_for(self, id: str, timeout: Duration | None) -> object:
+    async def _wait_for(self, id: str, timeout: Duration | None) -> Json:
         if local := find_local_job(self.name, id):
             return local.read_result()
         note_wait(self.name)
@@ -110,7 +111,7 @@ class BaseTopic(Generic[Body, Result]):
         failure.message_id = id
         raise failure
 
-    async def _poll(self, id: str, deadline: float, sender: Transport) -> object:
+    async def _poll(self, id: str, deadline: float, sender: Transport) -> Json:
         pinned = id
         while True:
             path = self._to_wait_path(pinned, min(POLL_SECONDS, deadline - monotonic()))
@@ -133,12 +134,13 @@ class BaseTopic(Generic[Body, Result]):
     def _to_wait_path(self, id: str, seconds: float) -> str:
         return f"{topic_path(self.name, 'messages', id)}?waitMs={to_ms(seconds)}"
 
-    def _read_outcome(self, id: str, message: Json) -> object:
+    def _read_outcome(self, id: str, message: Json) -> Json:
         if message["state"] == "dead":
             raise JobFailed(self.name, id, describe_death(message))
-        if dropped := message.get("droppedResult"):
+        # Beside a result, `droppedResult` only serves to stop the SDKs of release 0.1.0.
+        if "result" not in message and (dropped := message.get("droppedResult")):
             self._report_dropped(id, dropped)
-        return require_parsed(message.get("result"))
+        return message
 
     def _report_dropped(self, id: str, dropped: Json) -> None:
         text = (
@@ -152,8 +154,8 @@ class BaseTopic(Generic[Body, Result]):
             _warned_clients.add(self._transport)
             log.warning("%s", text)
 
-    def _load_result(self, value: object) -> Result:
-        result: Result = self._codec.result.load(value)
+    def _load_result(self, message: Json) -> Result:
+        result: Result = read_result(message, self._codec.result, list_task_functions(self.name))
         return result
 
     async def _signal(self, id: str, signal: bytes) -> bool:

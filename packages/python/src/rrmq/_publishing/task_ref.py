@@ -23,6 +23,8 @@ class ChildTask:
     """A task that a job can call."""
 
     _topic_name: str
+    # Its return annotation names the classes of the result.
+    _function: object
     # The options from `using`.
     _overrides: Json
 

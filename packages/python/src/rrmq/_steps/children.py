@@ -1,6 +1,6 @@
 """Turns the arguments of `job.call` and `job.call_many` into the messages of their children."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import repeat
 from typing import Any, NamedTuple
@@ -11,11 +11,11 @@ from .._common.json import Json
 from .._common.tracing import TRACE_ATTRIBUTES, add_trace_context, remove_trace_context
 from .._errors import Reject, RrmqError
 from .._messages.codec import CHILD_FIELDS, ChildOptions, Message, TopicCodec, check_many, to_request
+from .._messages.result_reader import Substitute, list_task_functions, read_result
 from .._messages.validation import check_message, check_size
 from .._publishing.producer import TopicRef, to_codec
 from .._publishing.task_ref import to_child_task, zip_arguments
 from .child_digests import ChildDigests, digest_message, distinguish
-from .journal import Step
 
 # A request must also have room for the lease token and the names of the step and the topic.
 MESSAGE_BYTES_MAX = BODY_BYTES_MAX - 2048
@@ -72,6 +72,8 @@ class Children(NamedTuple):
     inherit: bool
     return_exceptions: bool = False
     matching: Matching | None = None
+    # The function of the task, if the children are its calls.
+    function: object = None
 
     def check(self) -> TopicCodec:
         """Checks everything but the bodies, and returns the codec of the children's topic."""
@@ -85,8 +87,11 @@ class Children(NamedTuple):
         to_request(self.options, CHILD_FIELDS)
         return to_codec(self.topic)
 
-    def load_result(self, step: Step) -> Any:
-        return None if step.is_placeholder else to_codec(self.topic).result.load(step.read_result())
+    def load_results(self, results: Iterable[Json], substitute: Substitute) -> Iterator[Any]:
+        """Returns the values of the children that these parts of a response describe."""
+        codec = to_codec(self.topic)
+        functions = [self.function] if self.function else list_task_functions(codec.name)
+        return (read_result(each, codec.result, functions, substitute) for each in results)
 
 
 def describe_child(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Children:
@@ -109,7 +114,8 @@ def describe_child(args: Sequence[Any], kwargs: Mapping[str, Any]) -> Children:
         named = dict(kwargs)
         is_option = "inherit" in named and not task._has_parameter("inherit")
         inherit = named.pop("inherit") if is_option else False
-        return call(args[0], task._topic_name, task._to_child(args[2:], named), inherit=inherit)
+        child = call(args[0], task._topic_name, task._to_child(args[2:], named), inherit=inherit)
+        return child._replace(function=task._function)
     return call(*args, **kwargs)
 
 
@@ -135,7 +141,9 @@ def describe_children(
         check_many(column, task._overrides)
     calls = (TaskCall(task._to_child(args, {}), args) for args in zip_arguments(columns, "job.call_many()"))
     check = partial(_check_pairing, columns)
-    return Children(name, task._topic_name, check, calls, {}, inherit, return_exceptions, matching)
+    return Children(
+        name, task._topic_name, check, calls, {}, inherit, return_exceptions, matching, task._function
+    )
 
 
 def _check_pairing(columns: tuple[Iterable[object], ...]) -> None:

@@ -7,7 +7,7 @@ from .._common.json import Json
 from .._errors import JobFailed, Reject, RrmqError
 from .._messages.codec import count_fitting
 from .child_digests import ChildDigests
-from .journal import Step
+from .journal import Step, is_over_limit
 
 # The pause after a full or paused topic has refused a page. It doubles until the topic takes a child.
 PAUSE_SECONDS_MIN = 0.05
@@ -29,7 +29,7 @@ class FanOut:
         self.published = 0
         # When a refused page is sent again, or 0.
         self.retry_at = 0.0
-        # The JSON value or the `JobFailed` of each child, for the outcome of the step that has this order.
+        # The fields or the `JobFailed` of each child, for the outcome of the step that has this order.
         self.results: list[Any] = []
         self._order = 0
         self._pause = PAUSE_SECONDS_MIN
@@ -78,12 +78,12 @@ class FanOut:
         if any(each["state"] not in ("completed", "dead", "removed") for each in children):
             return False
         for child in children:
-            if child.get("resultDropped"):
+            if is_over_limit(child):
                 # The child has done its work, so the handler must not see a failure.
                 subject = f'The result of child {child["index"]} of step "{step.name}"'
                 raise Reject(f"{subject} cannot be recorded: {child.get('reason')}")
             if child["state"] == "completed":
-                self.results.append(child.get("result"))
+                self.results.append(child)
             else:
                 self.results.append(JobFailed(child["topic"], child.get("id") or "", child.get("reason", "")))
         return True

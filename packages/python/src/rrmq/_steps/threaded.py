@@ -49,7 +49,7 @@ class ThreadCaller(Caller):
             while isinstance(reply := inbox.get(), Start):
                 with self._attempting(call, reply) as attempt:
                     attempt.value = require_finished(run(attempt), f'Step "{name}"')
-            return self._receive(reply).step.read_result()
+            return self._read_value(self._receive(reply).step, function)
 
     def guard(self, name: str, before: object, removed: object) -> bool:
         inbox: SimpleQueue[Reply] = SimpleQueue()
@@ -63,7 +63,7 @@ class ThreadCaller(Caller):
     def call(self, children: Children) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
         with self._calling(self._create_child(children, inbox.put)):
-            return children.load_result(self._receive(inbox.get()).step)
+            return self._read_child(children, self._receive(inbox.get()).step)
 
     def call_many(self, children: Children) -> list[Any]:
         inbox: SimpleQueue[Reply] = SimpleQueue()

@@ -15,14 +15,19 @@ from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
-from types import NoneType
 from typing import Any, NamedTuple
 from uuid import UUID
 
-from .._common.json import Json
+from .._common.annotations import (
+    CACHED_MAX,
+    Classes,
+    list_argument_classes,
+    list_field_classes,
+    name_argument,
+)
+from .._common.json import JSON_SCALARS, Json, is_plain
 from .._common.models import find_change, get_fields
 from .._common.schema import ValueChanged, check_payload, get_schema, to_json
-from .annotations import CACHED_MAX, Classes, list_argument_classes, list_field_classes, name_argument
 from .calls import Declaration
 from .fields_set import apply_corrections, find_corrections, pack_corrections, unpack_corrections
 from .mismatches import ShapeMismatch, UnknownValue, construct, load_model
@@ -35,8 +40,7 @@ LISTED_ITEMS_MAX = 8
 # A float resolves microseconds up to this duration, which is 272 years.
 EXACT_SECONDS_MAX = 2**33
 
-_SCALARS = frozenset({str, int, float, bool, NoneType})
-_JSON_CLASSES = _SCALARS | {list, dict}
+_JSON_CLASSES = JSON_SCALARS | {list, dict}
 _COLLECTIONS: dict[str, type] = {"tuple": tuple, "set": set, "frozenset": frozenset}
 
 # `json.dumps` would create an encoder for each call.
@@ -76,16 +80,6 @@ class _MixedTypes(Exception):
     """The values have no common shape."""
 
 
-def _is_plain(value: Any) -> bool:
-    kind = type(value)
-    if kind is dict:
-        for key, each in value.items():
-            if type(key) is not str or not (type(each) in _SCALARS or _is_plain(each)):
-                return False
-        return True
-    return all(map(_is_plain, value)) if kind is list else kind in _SCALARS
-
-
 def _is_model(kind: type) -> bool:
     return hasattr(kind, "__pydantic_validator__")
 
@@ -118,7 +112,7 @@ def _to_object(children: Mapping[str, _Node], name: str = "", keys: str = "") ->
 
 def _convert(value: Any, classes: Classes) -> _Node:
     kind: Any = type(value)
-    if kind in _SCALARS:
+    if kind in JSON_SCALARS:
         return _Node(value)
     if _is_custom(kind) and (declared := _find_declared(kind, classes)):
         return _convert_custom(value, declared, classes)
@@ -351,7 +345,7 @@ def dump_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, 
     """Returns the body of a call and the value of its attribute, which is empty if nothing was converted."""
     body: Json = {"args": list(args), "kwargs": dict(kwargs)}
     with suppress(ValueError, RecursionError):  # The conversion names the invalid argument.
-        if _is_plain(body):
+        if is_plain(body):
             _encode_strictly(body)
             return body, ""
     return _convert_arguments(task, args, kwargs)
@@ -361,7 +355,7 @@ def encode_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str
     """Works like `dump_arguments`, but returns the encoded body."""
     body: Json = {"args": list(args), "kwargs": dict(kwargs)}
     with suppress(ValueError, RecursionError):  # The conversion names the invalid argument.
-        if _is_plain(body):
+        if is_plain(body):
             return to_json(body), ""
     body, types = _convert_arguments(task, args, kwargs)
     encoded = to_json(body)

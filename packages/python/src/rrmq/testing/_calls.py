@@ -43,13 +43,13 @@ class RecordedJob:
             return (self.call.topic, self.message.get("dedupId")) == (topic, id.removeprefix("dedup:"))
         return self.call.id == id
 
-    def read_result(self) -> object:
+    def read_result(self) -> Json:
         call = self.call
         if call.outcome is None:
             raise AssertionError(f"The call of {call.name} has not run. Use eager() instead of capture().")
         if call.outcome.state == "dead":
             raise JobFailed(call.topic, call.id, call.outcome.reason or "")
-        return call.outcome.result
+        return call.outcome._stored_result
 
     def describe(self) -> Json:
         queued = "delayed" if read_delay_ms(self.message) else "ready"
@@ -78,7 +78,7 @@ class RecordedJob:
         if outcome._child_counts["total"]:
             fields["children"] = outcome._child_counts
         if outcome.state == "completed":
-            return fields | {"completedAt": at, "result": outcome.result}
+            return fields | {"completedAt": at, **outcome._stored_result}
         return fields | {
             "death": {"at": at},
             "history": [{"at": at, "kind": "nack", "reason": outcome.reason}],

@@ -26,16 +26,16 @@ class StoredFanOut:
         self._review()
         return index
 
-    def end(self, index: int, id: str, result: object, reason: str | None) -> None:
+    def end(self, index: int, id: str, result: Json, reason: str | None) -> None:
         child = self.children[index]
         child.update(id=id, state="completed" if reason is None else "dead")
         self._ended += 1
-        self._result_bytes += len(encode(result))
+        self._result_bytes += len(encode(result.get("result")))
         if reason is None and self._result_bytes > CHILD_RESULTS_BYTES_MAX:
             reason = f"The results of the call's children would exceed {CHILD_RESULTS_BYTES_MAX} bytes."
             child["resultDropped"] = True
         if reason is None:
-            child["result"] = result
+            child.update(result)
         else:
             child["reason"] = reason
             self._step["errors"].append(reason)

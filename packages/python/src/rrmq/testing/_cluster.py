@@ -23,12 +23,13 @@ from .._handlers.failures import describe
 from .._handlers.settlements import Settlement
 from .._messages.codec import _FIELDS, MessageOptions, TopicCodec
 from .._messages.delivery import JSON_TYPE, Delivery
+from .._messages.result_reader import list_task_functions, read_result
 from ._activity import Threads
 from ._children import StoredFanOut
 from ._clock import Clock
 from ._outcome import Outcome, Published, Step
 from ._output import OutputStore
-from ._store import StepStore, format_now
+from ._store import StepStore, format_now, select_result
 
 # The defaults of a topic and of a message.
 FAILURES_DEFAULT = 10
@@ -143,7 +144,7 @@ class StoredJob:
             backoff_ms = self._measure_backoff_ms() if settlement.kind == "nack" else 0
             return self._cluster.clock.add(item.get("delayMs", backoff_ms), self.make_ready)
         if self.on_end:
-            self.on_end(self.id, self.ack.get("result"), self.reason)
+            self.on_end(self.id, select_result(self.ack), self.reason)
 
     def update(self, fields: Json) -> None:
         replaced = () if fields.keys() == {"priority"} else ("body", "bodyBase64", "contentType")
@@ -190,7 +191,7 @@ class Cluster:
         self.id_prefix = ""
         self.dependencies = dependencies
         # A child gets its topic's fixed result or exception, or else runs the topic's handler.
-        self.answers: dict[str, object] = {}
+        self.answers: dict[str, Json | Exception] = {}
         self.topics = {topic.codec.name: topic}
         self.jobs: list[StoredJob] = []
         self.ready: deque[StoredJob] = deque()
@@ -217,12 +218,12 @@ class Cluster:
         step["topic"] = topic
         parent.child_counts["total"] += 1
 
-        def end(id: str, result: object, reason: str | None) -> None:
-            if reason is None and not parent.steps.admit_results(result):
+        def end(id: str, result: Json, reason: str | None) -> None:
+            if reason is None and not parent.steps.admit_results(result.get("result")):
                 reason = "The child's result was dropped because the job's results would exceed 64 MiB."
                 parent.steps.finish(step, "failed", reason=reason, resultDropped=True)
             elif reason is None:
-                parent.steps.finish(step, "completed", result=result)
+                parent.steps.finish(step, "completed", **result)
             else:
                 step["errors"].append(reason)
                 parent.steps.finish(step, "failed", reason=reason, child={"id": id})
@@ -246,15 +247,16 @@ class Cluster:
         topic = message["topic"]
         parent.children.append(message)
 
-        def end(id: str, result: object, reason: str | None) -> None:
+        def end(id: str, result: Json, reason: str | None) -> None:
             parent.child_counts["completed" if reason is None else "failed"] += 1
             on_end(id, result, reason)
 
         if topic in self.answers:
             answer = self.answers[topic]
             reason = describe(answer) if isinstance(answer, Exception) else None
+            result = {} if isinstance(answer, Exception) else answer
             child_id = f"{self.id_prefix}2-{len(parent.children)}"
-            self.clock.add(read_delay_ms(message), partial(end, child_id, answer, reason))
+            self.clock.add(read_delay_ms(message), partial(end, child_id, result, reason))
         elif topic in self.topics:
             child = StoredJob(self, self.topics[topic], message)
             child.on_end, child.depth = end, parent.depth + 1
@@ -262,13 +264,14 @@ class Cluster:
     def describe(self) -> Outcome:
         job = self.root
         steps = {
-            key: Step(step["kind"], step["phase"], step.get("result"), step["errors"])
+            key: Step(step["kind"], step["phase"], read_result(step), step["errors"])
             for key, step in job.steps.by_key.items()
         }
         for name, fan_out in job.fan_outs.items():
             if steps[False, name].phase == "completed":
-                results = [each.get("result") for each in fan_out.children]
+                results = [read_result(each) for each in fan_out.children]
                 steps[False, name] = replace(steps[False, name], result=results)
+        codec = job.topic.codec
         is_completed = job.state == "completed"
         return Outcome(
             state="completed" if is_completed else "dead",
@@ -285,7 +288,10 @@ class Cluster:
             follow_ups=[to_published(each) for each in job.ack.get("publish", ())],
             children=[to_published(each) for each in job.children],
             _child_counts=job.child_counts,
-            _result=job.topic.codec.result.load(job.ack.get("result")) if is_completed else None,
+            _result=read_result(job.ack, codec.result, list_task_functions(codec.name))
+            if is_completed
+            else None,
+            _stored_result={"result": None, **select_result(job.ack)},
         )
 
     def _explain_waits(self) -> list[str]:

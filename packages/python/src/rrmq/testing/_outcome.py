@@ -13,7 +13,7 @@ class Step:
     kind: Kind
     phase: Phase
     result: Any = None
-    """The JSON form of the result, or of a signal's payload.
+    """The result with its standard types, or a signal's payload. A class is in its JSON form.
 
     `call_many` has a list, with `None` for a failure.
     """
@@ -65,6 +65,7 @@ class Outcome:
     children: list[Published]
     _child_counts: dict[str, int] = field(repr=False)
     _result: Any = field(repr=False)
+    _stored_result: dict[str, Any] = field(repr=False)
 
     @property
     def output(self) -> list[Any]:

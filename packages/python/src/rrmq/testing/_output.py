@@ -51,7 +51,7 @@ class OutputStore:
         self.note_run(run)
         self._open.pop(None, None)
         for update in updates:
-            if "result" in update or "attempt" in update:
+            if update.keys() & {"result", "droppedResult", "attempt"}:
                 self._supersede(update["name"], run)
                 if section := self._open.get(update["name"]):
                     section.run = None

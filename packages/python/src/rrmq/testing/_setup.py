@@ -10,11 +10,12 @@ from time import monotonic
 from typing import Any, TypedDict, cast
 
 from .._common.call_shapes import check_options
-from .._common.contract import LARGE_RESULT_BYTES_MAX, RESULT_BYTES_MAX
+from .._common.contract import RESULT_BYTES_MAX
 from .._common.durations import Duration, to_ms
 from .._consuming.middleware import Handler, check_handler
 from .._consuming.options import WorkerOptions
 from .._messages.codec import MessageOptions, TopicCodec, encode_signal, encode_value
+from .._messages.result_writer import encode_result
 from .._publishing.producer import BaseTopic, to_codec
 from ._cluster import Cluster, Topic
 
@@ -111,7 +112,7 @@ def fill_cluster(main: Topic, message: bytes, options: Surroundings) -> Cluster:
     cluster = Cluster(
         main,
         json.loads(message),
-        json.loads(encode_value(dict(options.get("dependencies", {})))),
+        {name: encode_result(each).to_response() for name, each in options.get("dependencies", {}).items()},
         resumes=options.get("resume", False),
     )
     for topic, given in options.get("children", {}).items():
@@ -123,8 +124,8 @@ def fill_cluster(main: Topic, message: bytes, options: Surroundings) -> Cluster:
         elif isinstance(given, Exception):
             cluster.answers[codec.name] = given
         else:
-            result = encode_value(codec.result.dump(given), LARGE_RESULT_BYTES_MAX)
-            cluster.answers[codec.name] = json.loads(result)
+            form = ... if codec.result.is_empty else codec.result.dump(given)
+            cluster.answers[codec.name] = encode_result(given, form).to_response()
     for signal in _list_signals(options.get("signals", ())):
         payload = json.loads(encode_value(signal.payload, RESULT_BYTES_MAX))
         encode_signal(signal.name, None, signal.append, signal.dedup_id)  # This checks the options.

@@ -22,6 +22,11 @@ from ._clock import Clock
 from ._output import OutputStore
 
 
+def select_result(fields: Json) -> Json:
+    """Returns the result of an ack or a step update, with the fields that accompany or replace it."""
+    return {name: fields[name] for name in ("result", "resultTypes", "droppedResult") if name in fields}
+
+
 def format_now() -> str:
     return datetime.now(timezone.utc).isoformat()
 
@@ -163,7 +168,7 @@ class StepStore:
     def _record_outcome(self, step: Json, update: Json, attempt: Json) -> None:
         if "error" not in update:
             step.pop("error", None)
-            return self.finish(step, "completed", result=update.get("result"))
+            return self.finish(step, "completed", **{"result": None, **select_result(update)})
         step["errors"].append(update["error"]["message"])
         step.update(error=update["error"], failures=update["attempt"], failedIn=attempt)
         if "retryInMs" in update:

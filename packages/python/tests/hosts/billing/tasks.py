@@ -4,6 +4,7 @@ import asyncio
 import os
 import threading
 from collections import Counter
+from decimal import Decimal
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -234,3 +235,19 @@ def invert_all(context: Any) -> object:
 async def invert_all_async(context: Any) -> object:
     outcomes = await context.job.call_many("invert", invert, [2, 0, 2], return_exceptions=True)
     return _describe([*outcomes, await context.job.call("read", read_job, inherit=True)])
+
+
+@task
+def read_discounts() -> dict[int, tuple[int, bytes]]:
+    return {7: (300, b"a")}
+
+
+@task
+def read_price() -> Decimal:
+    return Decimal("10")
+
+
+@task(takes_context=True)
+@durable
+def quote(context: Any) -> str:
+    return repr([context.job.call("discounts", read_discounts), context.job.call("price", read_price)])

@@ -1,7 +1,7 @@
 // Scripts for the features that the random logs of their own version miss. See `recorded-features.test.ts`.
 import assert from 'node:assert/strict';
 import { FEATURES, type Feature } from '@rrmq/contract/features';
-import { encodeDroppedResult } from '../../../src/message/dropped-result.ts';
+import { encodeDroppedResult } from '../../../src/message/stored-result.ts';
 import { APPROVAL, SUSPEND, step } from '../step-updates.ts';
 import { BUDGET_SCRIPTS } from './budget-scripts.ts';
 import { MESSAGE_SCRIPTS } from './message-scripts.ts';

@@ -28,6 +28,16 @@ def round_trip(value: object) -> Any:
         raise TypeError(f"A task's argument or return value is not JSON serializable. {error}") from None
 
 
+def to_json_form(value: object, *, is_child: bool) -> object:
+    """Returns the `form` for `encode_result`. Only a child or a flow step may return what Django refuses."""
+    try:
+        return round_trip(value)
+    except (TypeError, ValueError):
+        if not is_child:
+            raise
+    return ...
+
+
 @dataclass(frozen=True)
 class Call:
     task: AnyTask

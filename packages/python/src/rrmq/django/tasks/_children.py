@@ -1,7 +1,11 @@
 """Lets `job.call` and `job.call_many` take a Django task, on this backend and on those for tests."""
 
-from collections.abc import Mapping, Sequence
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from copy import copy
+from functools import wraps
+from inspect import iscoroutinefunction
 from typing import Any
 
 from django.tasks import Task
@@ -12,10 +16,11 @@ from ..._common.call_shapes import check_options, read_signature
 from ..._consuming.job import BaseJob
 from ..._errors import Reject
 from ..._messages.codec import ChildOptions, Message
+from ..._messages.result_writer import encode_result
 from ..._publishing.task_ref import ChildTask, merge_overrides, task_adapters
 from ..._tasks.calls import check_arguments
 from ._backend import Backend
-from ._calls import Call, parse_call, round_trip
+from ._calls import Call, parse_call, round_trip, to_json_form
 from ._options import to_declaration
 from ._registry import AnyTask, find_task
 from ._results import SUCCESSFUL, AnyResult
@@ -31,6 +36,7 @@ class _DjangoChild(ChildTask):
         if isinstance(backend, Backend):
             self._topic_name = backend._prefix + task.queue_name
         self._task = task
+        self._function = task.func
         self._declaration = to_declaration(task)
         self._overrides = {}
 
@@ -67,19 +73,49 @@ def _parse(job: BaseJob[Any]) -> tuple[ImmediateBackend, Call]:
     return ImmediateBackend(task.backend, {"QUEUES": []}), call
 
 
-def _read_value(result: AnyResult) -> object:
+@contextmanager
+def _keeping_value(task: AnyTask, values: list[object]) -> Iterator[AnyTask]:
+    """Yields a copy of a task that appends its return value to `values`, before Django converts it."""
+
+    def keep(value: object) -> object:
+        values.append(value)
+        return json.loads(encode_result(value, to_json_form(value, is_child=True)).data)
+
+    @wraps(task.func)
+    def call(*args: Any, **kwargs: Any) -> object:
+        return keep(task.func(*args, **kwargs))
+
+    @wraps(task.func)
+    async def call_async(*args: Any, **kwargs: Any) -> object:
+        return keep(await task.func(*args, **kwargs))
+
+    twin = copy(task)
+    object.__setattr__(twin, "func", call_async if iscoroutinefunction(task.func) else call)
+    try:
+        yield twin
+    finally:
+        # The backend's result refers to the copy, which must equal the task again.
+        object.__setattr__(twin, "func", task.func)
+
+
+def _check_success(result: AnyResult) -> None:
     if result.status != SUCCESSFUL:
         traceback = result.errors[-1].traceback.strip()
         raise Reject(f"{traceback.splitlines()[-1]}\n{traceback}")
-    return result.return_value
 
 
 def run_child(job: BaseJob[Any]) -> object:
     """Runs a child once, as the immediate backend runs any task."""
     backend, call = _parse(job)
-    return _read_value(backend.enqueue(call.task, call.args, call.kwargs))
+    values: list[object] = []
+    with _keeping_value(call.task, values) as task:
+        _check_success(backend.enqueue(task, call.args, call.kwargs))
+    return values[0]
 
 
 async def run_child_async(job: BaseJob[Any]) -> object:
     backend, call = _parse(job)
-    return _read_value(await backend.aenqueue(call.task, call.args, call.kwargs))
+    values: list[object] = []
+    with _keeping_value(call.task, values) as task:
+        _check_success(await backend.aenqueue(task, call.args, call.kwargs))
+    return values[0]

@@ -12,7 +12,7 @@ from django.utils import timezone
 
 from ..._common.contract import FAILURE_REASON_BYTES_MAX
 from ..._common.durations import parse_timestamp, to_timestamp
-from ..._common.json import Json
+from ..._common.json import Json, require_parsed
 from ..._errors import Reject, RetryLater
 from ..._handlers.failures import describe, shorten
 from ..._messages.codec import encode
@@ -143,6 +143,7 @@ def to_result(call: Call, id: str, message: StoredMessage[Any, Any]) -> AnyResul
         finished_at=end,
         errors=errors,
         worker_ids=[each.worker for each in attempts],
-        _return_value=message.result,
+        # Django specifies JSON for this value.
+        _return_value=require_parsed(message._fields.get("result")),
     )
     return result

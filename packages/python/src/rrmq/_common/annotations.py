@@ -1,17 +1,18 @@
 """Finds the classes that an annotation mentions. An annotation that allows anything mentions `object`."""
 
 import builtins
+import dataclasses
 import inspect
 import sys
 from collections import ChainMap, defaultdict
-from collections.abc import Callable, Iterator, Mapping
-from functools import lru_cache
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import lru_cache, partial
 from typing import Annotated, Any, ForwardRef, Literal, TypeVar, get_args, get_origin
 
 import typing_extensions
-from typing_extensions import is_typeddict
+from typing_extensions import Self, is_typeddict
 
-from .._common.call_shapes import read_signature
+from .call_shapes import read_signature
 
 Classes = frozenset[type]
 
@@ -103,6 +104,35 @@ def list_argument_classes(function: Callable[..., Any], argument: int | str) -> 
         matches = [each for each in parameters if each.kind <= each.VAR_POSITIONAL][: argument + 1][-1:]
     names = _get_names(inner) if isinstance(inner, type) else getattr(inner, "__globals__", {})
     return frozenset(found for each in matches for found in _walk(each.annotation, names, []))
+
+
+def _walk_return(function: Any) -> Iterator[type]:
+    inner = inspect.unwrap(function)
+    if isinstance(inner, partial):
+        yield from _walk_return(inner.func)
+    elif isinstance(inner, type):
+        yield inner
+    elif inspect.isfunction(inner) or inspect.ismethod(inner):
+        hint, owner = read_signature(inner).return_annotation, getattr(function, "__self__", None)
+        if hint in (Self, "Self"):
+            hint = owner if isinstance(owner, type) else type(owner)
+        yield from _walk(hint, getattr(inner, "__globals__", {}), [])
+    elif callable(inner) and inspect.ismethod(inner.__call__):
+        yield from _walk_return(inner.__call__)
+
+
+def list_return_classes(functions: Iterable[object]) -> Classes:
+    """Returns the classes that the return annotations mention, and those that their fields mention."""
+    pending = [each for function in functions for each in _walk_return(function)]
+    found: set[type] = set()
+    while pending:
+        if (kind := pending.pop()) not in found:
+            found.add(kind)
+            fields = getattr(kind, "_fields", ()) if issubclass(kind, tuple) else ()
+            if dataclasses.is_dataclass(kind):
+                fields = [each.name for each in dataclasses.fields(kind)]
+            pending += (each for field in fields for each in list_field_classes(kind, field))
+    return frozenset(found)
 
 
 def name_argument(function: Callable[..., Any], argument: int | str) -> str:

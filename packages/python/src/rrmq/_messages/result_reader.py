@@ -1,0 +1,211 @@
+"""Restores the types that `result_writer.py` has recorded.
+
+A recorded name only selects among the classes of a return annotation, so a result can never make its reader
+import a module or build another class.
+"""
+
+import base64
+import dataclasses
+import json
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from datetime import datetime, time, timedelta
+from enum import Enum
+from functools import cached_property
+from itertools import accumulate
+from typing import Any
+
+from .._common.annotations import Classes, list_return_classes
+from .._common.json import require_parsed
+from .._common.schema import Schema, get_schema, to_json
+from .result_writer import TEXT_TYPES, name_class
+
+# The functions of this process's tasks, by the name of their topic and then by their own.
+task_functions: dict[str, dict[str, object]] = {}
+
+# Takes the reason why a value cannot be restored, and returns its placeholder.
+Substitute = Callable[[str], object]
+
+_ZONE = re.compile(r"[\w+-]+(/[\w+-]+)*")
+_BUILDERS: dict[str, Callable[[Any], object]] = {
+    "tuple": tuple,
+    "namedtuple": tuple,
+    "set": set,
+    "frozenset": frozenset,
+    "dict": dict,
+    "bytes": base64.b64decode,
+    "bytearray": lambda text: bytearray(base64.b64decode(text)),
+    "timedelta": lambda text: timedelta(microseconds=int(text.replace(".", ""))),
+    **{name: parse for name, (_, parse) in TEXT_TYPES.items()},
+}
+_IS_OF_KIND: dict[str, Callable[[type], bool]] = {
+    "enum": lambda kind: issubclass(kind, Enum),
+    "mixed-enum": lambda kind: issubclass(kind, Enum),
+    "namedtuple": lambda kind: issubclass(kind, tuple) and hasattr(kind, "_fields"),
+    "dataclass": dataclasses.is_dataclass,
+    "model": lambda kind: hasattr(kind, "__pydantic_validator__"),
+}
+
+
+def list_task_functions(topic: str) -> Collection[object]:
+    return tuple(task_functions.get(topic, {}).values())
+
+
+def _add_zone(value: Any, key: str) -> object:
+    # This import reads the configuration of the system, which few programs need.
+    from zoneinfo import ZoneInfo
+
+    if not _ZONE.fullmatch(key):
+        raise ValueError(f"{key!r} is not the name of a time zone")
+    zone = ZoneInfo(key)
+    if isinstance(value, time):
+        return value.replace(tzinfo=zone)
+    candidates: Iterable[datetime] = (value.replace(tzinfo=zone, fold=fold) for fold in (0, 1))
+    return next(
+        (each for each in candidates if each.utcoffset() == value.utcoffset()), value.astimezone(zone)
+    )
+
+
+def _build_dataclass(kind: Any, values: dict[str, Any]) -> object:
+    fields = dataclasses.fields(kind)
+    try:
+        instance = kind(
+            **{each.name: values[each.name] for each in fields if each.init and each.name in values}
+        )
+    except Exception:
+        # The constructor needs an `InitVar`, or refuses what its own `__post_init__` has produced.
+        if any(each.name not in values for each in fields):
+            raise
+        instance = object.__new__(kind)
+    # A `__post_init__` that converts a field has already done so in the original.
+    for each in fields:
+        if each.name in values:
+            object.__setattr__(instance, each.name, values[each.name])
+    return instance
+
+
+def _load_with_schema(schema: Schema, form: object, restored: object) -> Any:
+    """Loads a JSON form, but keeps the restored types in the places where the schema allows anything."""
+    loaded = schema.load(form)
+    with suppress(Exception):  # A validator may expect the JSON form.
+        typed = schema.validate(restored)
+        if to_json(schema.dump_loosely(typed)) == to_json(schema.dump_loosely(loaded)):
+            return typed
+    return loaded
+
+
+class _Reader:
+    def __init__(
+        self, gaps: Mapping[str, list[int]], functions: Iterable[object], substitute: Substitute | None
+    ) -> None:
+        self._marks = {at: name for name, each in gaps.items() for at in accumulate(each)}
+        self._functions = functions
+        self._substitute = substitute
+        self._placeholders: list[object] = []
+        self._position = 0
+
+    @cached_property
+    def _classes(self) -> Classes:
+        return list_return_classes(self._functions)
+
+    def restore(self, form: Any) -> Any:
+        mark = self._marks.get(self._position)
+        self._position += 1
+        if mark is None:
+            return self._restore_parts(form)
+        name, _, detail = mark.partition(":")
+        if name == "key":
+            return self.restore(json.loads(form))
+        count = len(self._placeholders)
+        value = self.restore(form) if name in ("enum", "mixed-enum", "model") else self._restore_parts(form)
+        # Hashing a placeholder would count as its use.
+        if len(self._placeholders) > count and name in ("set", "frozenset", "dict"):
+            return self._placeholders[-1]
+        try:
+            return self._build(name, detail, form, value)
+        except Exception as error:
+            kind = detail.rpartition(".")[2] if name in _IS_OF_KIND else name
+            reason = f"Its {kind} cannot be restored ({type(error).__name__}: {error})."
+            if self._substitute is None:
+                raise ValueError(f"The result is invalid. {reason}") from error
+            return self._replace(f"{reason} A return annotation must name each class in it.")
+
+    def _restore_parts(self, form: Any) -> Any:
+        if isinstance(form, list):
+            return [self.restore(each) for each in form]
+        if not isinstance(form, dict):
+            return form
+        restored, is_complete = {}, True
+        for text, each in form.items():
+            count = len(self._placeholders)
+            key = self.restore(text)
+            is_complete &= len(self._placeholders) == count
+            restored[key if is_complete else text] = self.restore(each)
+        return restored if is_complete else self._placeholders[-1]
+
+    def _replace(self, reason: str) -> object:
+        assert self._substitute is not None
+        self._placeholders.append(self._substitute(reason))
+        return self._placeholders[-1]
+
+    def _build(self, name: str, detail: str, form: object, value: Any) -> object:
+        if name in _IS_OF_KIND and (kind := self._find_class(name, detail)):
+            if name == "model":
+                return _load_with_schema(get_schema(kind), form, value)
+            if name == "dataclass":
+                return _build_dataclass(kind, value)
+            return kind(*value) if name == "namedtuple" else _find_member(kind, value)
+        if name == "enum" and self._substitute:
+            # Unlike that of a `StrEnum` or an `IntEnum`, the value of this member would not equal the member.
+            enum = detail.rpartition(".")[2]
+            return self._replace(
+                f"It has a member of {enum}. To restore it, name that enum in the return annotation."
+            )
+        if name not in _BUILDERS:
+            return value
+        built = _BUILDERS[name](value)
+        return _add_zone(built, detail) if detail and name in ("datetime", "time") else built
+
+    def _find_class(self, name: str, path: str) -> Any:
+        fitting = [each for each in self._classes if _IS_OF_KIND[name](each)]
+        exact = [each for each in fitting if name_class(each) == path]
+        # A deploy can move a class, and a script calls its own module `__main__`.
+        matches = exact or [
+            each for each in fitting if name_class(each).rpartition(".")[2] == path.rpartition(".")[2]
+        ]
+        return matches[0] if len(matches) == 1 else None
+
+
+def _find_member(kind: type[Enum], value: object) -> Enum:
+    # A member of an enum that extends `str` can have a `value` other than its text.
+    return next((each for each in kind if each == value), None) or kind(value)
+
+
+def read_result(
+    fields: Mapping[str, Any],
+    schema: Schema | None = None,
+    functions: Iterable[object] = (),
+    substitute: Substitute | None = None,
+) -> Any:
+    """Returns the value of the `result` in a part of a response.
+
+    The return annotations of `functions` name the classes to restore. Without `substitute`, a value that
+    cannot be restored raises `ValueError`, and an unknown enum is read as its value.
+    """
+    types, form = fields.get("resultTypes"), require_parsed(fields.get("result"))
+    if substitute and types is None and "droppedResult" in fields:
+        return substitute(fields["droppedResult"]["reason"])
+    gaps = types.get("python") if isinstance(types, dict) else None
+    if not gaps:
+        return form if schema is None else schema.load(form)
+    if schema is None or schema.is_empty:
+        return _Reader(gaps, functions, substitute).restore(form)
+    try:
+        restored = _Reader(gaps, functions, None).restore(form)
+    except ValueError:
+        return schema.load(form)
+    # The JSON of bytes, a duration or a list of pairs means something else to Pydantic.
+    if gaps.keys() & {"bytes", "bytearray", "timedelta", "dict"}:
+        return schema.validate(restored)
+    return _load_with_schema(schema, form, restored)

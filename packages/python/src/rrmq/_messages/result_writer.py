@@ -1,0 +1,242 @@
+"""Encodes a result as JSON, and records the types that JSON loses.
+
+The keys and values of the JSON are numbered in the order of the text. For each type, `resultTypes.python`
+lists the gaps between its numbers, so `{"python": {"Decimal": [2, 2]}}` marks the numbers 2 and 4. An enum,
+a model or a key that is not a string takes a number of its own, before that of its JSON form.
+"""
+
+import base64
+import dataclasses
+import json
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from typing import Any, NamedTuple
+from uuid import UUID
+
+from .._common.contract import (
+    JSON_DEPTH_MAX,
+    LARGE_RESULT_BYTES_MAX,
+    REASON_BYTES_MAX,
+    RESULT_TYPES_BYTES_MAX,
+)
+from .._common.json import JSON_SCALARS, Json, check_depth, is_plain
+from .._common.missing import ContainsMissing, Missing
+from .._common.models import get_field_infos, get_fields, get_output_key
+from .._common.schema import to_json
+from .codec import check_json_size, with_field
+
+# A request puts up to four levels around a result.
+DEPTH_MAX = JSON_DEPTH_MAX - 4
+
+# The types whose JSON form is a string, with their parsers. A `datetime` is also a `date`, so it comes first.
+TEXT_TYPES: dict[str, tuple[type, Callable[[str], Any]]] = {
+    "Decimal": (Decimal, Decimal),
+    "UUID": (UUID, UUID),
+    # Python 3.10 does not accept the "Z" that Pydantic writes.
+    "datetime": (datetime, lambda text: datetime.fromisoformat(text.replace("Z", "+00:00"))),
+    "date": (date, date.fromisoformat),
+    "time": (time, lambda text: time.fromisoformat(text.replace("Z", "+00:00"))),
+    "utf8": (bytes, str.encode),
+}
+
+
+class EncodedResult(NamedTuple):
+    data: bytes = b"null"
+    # The fields that accompany `result` in a request, or that replace it.
+    fields: Mapping[str, Any] = {}
+
+    @staticmethod
+    def drop(error: Exception) -> "EncodedResult":
+        """Returns what a step records in place of a result that cannot be stored."""
+        return EncodedResult(fields={"droppedResult": {"reason": str(error)[: REASON_BYTES_MAX // 4]}})
+
+    def add_to(self, item: bytes) -> bytes:
+        """Adds the result to an encoded ack or step update."""
+        if "droppedResult" not in self.fields:
+            item = with_field(item, b"result", self.data)
+        for name, value in self.fields.items():
+            item = with_field(item, name.encode(), to_json(value))
+        return item
+
+    def to_response(self) -> Json:
+        """Returns the fields with which the cluster reports the result."""
+        return {"result": json.loads(self.data), **self.fields}
+
+
+def name_class(kind: type) -> str:
+    # `Page(items=...)` is a valid value for the generic model `Page[Item]`.
+    kind = getattr(kind, "__pydantic_generic_metadata__", {}).get("origin") or kind
+    return f"{kind.__module__}.{kind.__qualname__}"
+
+
+def _name_text_type(value: object, form: object) -> str | None:
+    """Returns the type that restores `value` from its JSON form, if there is one."""
+    for name, (kind, parse) in TEXT_TYPES.items():
+        if isinstance(value, kind) and isinstance(form, str):
+            with suppress(ValueError, ArithmeticError):
+                parsed = parse(form)
+                # `==` is false for NaN, for a time with a named zone, and in the hour in which clocks change.
+                if str(parsed) == str(value) or parsed == value:
+                    zone = getattr(getattr(value, "tzinfo", None), "key", None)
+                    return f"{name}:{zone}" if isinstance(zone, str) else name
+            break
+    return None
+
+
+def _name_sequence(value: object) -> str | None:
+    if not isinstance(value, tuple):
+        return None
+    return f"namedtuple:{name_class(type(value))}" if hasattr(value, "_fields") else "tuple"
+
+
+def _format_duration(duration: timedelta) -> str:
+    """Returns the seconds as text, because a float would round the microseconds of a long duration."""
+    microseconds = duration // timedelta(microseconds=1)
+    seconds, fraction = divmod(abs(microseconds), 1_000_000)
+    return f"{'-' if microseconds < 0 else ''}{seconds}.{fraction:06}"
+
+
+class _Writer:
+    def __init__(self) -> None:
+        self.gaps: dict[str, list[int]] = defaultdict(list)
+        # Whether release 0.1.0 would have refused the value, so that its workers must not read the JSON.
+        self.is_required = False
+        self._position = 0
+        self._latest: dict[str, int] = {}
+
+    def convert(self, value: Any) -> object:
+        """Returns the JSON form of a value."""
+        kind = type(value)
+        if kind in JSON_SCALARS:
+            self._position += 1
+            return value
+        if kind is Missing:
+            raise ContainsMissing(value)
+        if isinstance(value, Enum):
+            is_mixed = isinstance(value, str | int | float)
+            self._take(f"{'mixed-enum' if is_mixed else 'enum'}:{name_class(kind)}")
+            return self.convert(json.loads(to_json(value)) if is_mixed else value.value)
+        if isinstance(value, dict):
+            return self._convert_dict(value)
+        if isinstance(value, list | tuple):
+            self._take(_name_sequence(value))
+            return [self.convert(each) for each in value]
+        if isinstance(value, set | frozenset):
+            self._require("set" if isinstance(value, set) else "frozenset")
+            return [self.convert(each) for each in value]
+        if isinstance(value, bytes | bytearray | memoryview):
+            self._require("bytearray" if isinstance(value, bytearray) else "bytes")
+            return base64.b64encode(bytes(value)).decode()
+        if isinstance(value, timedelta):
+            self._require("timedelta")
+            return _format_duration(value)
+        if get_field_infos(value) is not None:
+            self._take(f"model:{name_class(kind)}")
+        elif dataclasses.is_dataclass(kind) and not hasattr(value, "model_dump"):
+            return self._convert_object(get_fields(value) or {}, f"dataclass:{name_class(kind)}")
+        form = json.loads(to_json(value))
+        self.follow(value, form)
+        return form
+
+    def follow(self, value: Any, form: object) -> None:
+        """Marks the standard types in a JSON form that other code has made of `value`."""
+        if type(value) is Missing:
+            raise ContainsMissing(value)
+        if getattr(value, "__pydantic_root_model__", False):
+            value = value.root
+        if isinstance(form, dict):
+            self._take(None)
+            parts = {get_output_key(value, name): each for name, each in (get_fields(value) or {}).items()}
+            keys = {_to_key(key): key for key in value} if isinstance(value, Mapping) else {}
+            for text, each in form.items():
+                key = keys.get(text, text)
+                if not isinstance(key, str) and _is_json_key(key):
+                    self._take("key")
+                self._take(_name_text_type(key, text))
+                self.follow(value[key] if text in keys else parts.get(text), each)
+        elif isinstance(form, list):
+            is_parallel = isinstance(value, list | tuple | set | frozenset) and len(value) == len(form)
+            is_flat = is_parallel and not any(isinstance(each, list | dict) for each in form)
+            is_set = type(value) in (set, frozenset) and is_flat
+            self._take(type(value).__name__ if is_set else _name_sequence(value))
+            for part, each in zip(value if is_parallel else [None] * len(form), form, strict=True):
+                self.follow(part, each)
+        else:
+            if isinstance(value, Enum) and value == form:
+                self._take(f"mixed-enum:{name_class(type(value))}")
+            self._take(None if type(value) in JSON_SCALARS else _name_text_type(value, form))
+
+    def _convert_dict(self, value: dict[Any, Any]) -> object:
+        if all(type(key) is str for key in value):
+            return self._convert_object(value, None)
+        # JSON would merge keys such as 1 and "1".
+        if all(map(_is_json_key, value)) and len(set(map(_to_key, value))) == len(value):
+            return self._convert_object(value, None)
+        self._require("dict")
+        return [self.convert([key, each]) for key, each in value.items()]
+
+    def _convert_object(self, items: Mapping[Any, Any], name: str | None) -> Json:
+        self._take(name)
+        form = {}
+        for key, each in items.items():
+            if not isinstance(key, str):
+                self._take("key")
+            self.convert(key)
+            form[key] = self.convert(each)
+        return form
+
+    def _require(self, name: str) -> None:
+        self.is_required = True
+        self._take(name)
+
+    def _take(self, name: str | None) -> None:
+        """Takes the next number, and marks it with a type."""
+        if name is not None:
+            self.gaps[name].append(self._position - self._latest.get(name, 0))
+            self._latest[name] = self._position
+        self._position += 1
+
+
+def _is_json_key(key: object) -> bool:
+    return type(key) is not Missing and (key is None or isinstance(key, str | int | float))
+
+
+def _to_key(key: object) -> object:
+    """Returns the text that a dictionary key has in JSON, or the key itself if it has none."""
+    if isinstance(key, str):
+        return key
+    if _is_json_key(key):
+        return json.dumps(key)
+    return json.loads(to_json(key)) if isinstance(key, UUID | Decimal | date | time) else key
+
+
+def encode_result(value: object, form: object = ...) -> EncodedResult:
+    """Encodes the result of a job or a step. `form` is its JSON form, if a schema or a framework decides it.
+
+    Raises `ValueChanged` if a model in it would arrive changed, and other errors if it cannot be stored.
+    """
+    writer = _Writer()
+    try:
+        if is_plain(value):
+            data = to_json(value if form is ... else form)
+        elif form is ...:
+            data = to_json(writer.convert(value))
+        else:
+            data = to_json(form)
+            writer.follow(value, json.loads(data))
+    except RecursionError:
+        to_json(value)  # This names a circular reference.
+        raise ValueError("The value is nested too deeply. Flatten it.") from None
+    check_depth(check_json_size(data, LARGE_RESULT_BYTES_MAX), DEPTH_MAX)
+    if not writer.gaps:
+        return EncodedResult(data)
+    types = {"python": dict(writer.gaps)}
+    if len(to_json(types)) > RESULT_TYPES_BYTES_MAX:
+        raise ValueError("The value has too many parts whose types must be recorded.")
+    return EncodedResult(
+        data, {"resultTypes": types, **({"typesRequired": True} if writer.is_required else {})}
+    )

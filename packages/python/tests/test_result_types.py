@@ -1,0 +1,181 @@
+"""A step, a child and a job return the value that they were given."""
+
+import enum
+import json
+import sys
+import uuid
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from functools import partial
+from typing import Any, NamedTuple
+from zoneinfo import ZoneInfo
+
+import pytest
+from cluster import TIMEOUT
+from pydantic import BaseModel
+
+import rrmq
+from rrmq._common.schema import to_json
+from rrmq._messages.result_reader import read_result
+from rrmq._messages.result_writer import encode_result
+from rrmq.testing import eager, run_handler
+
+PARIS = ZoneInfo("Europe/Paris")
+PRICE = Decimal("10.50")
+
+
+class Plan(enum.Enum):
+    FREE = (0, "free")
+    PAID = (1, "paid")
+
+
+class Level(enum.IntEnum):
+    LOW = 0
+
+
+class Point(NamedTuple):
+    x: Decimal
+
+
+class Line(BaseModel):
+    price: Decimal
+    extras: dict[str, Any] = {}
+
+
+@dataclass(frozen=True)
+class Order:
+    plan: Plan
+    levels: dict[Level, Point]
+    lines: list[Line] = field(default_factory=list)
+
+
+@dataclass
+class Cents:
+    amount: int
+
+    def __post_init__(self) -> None:
+        self.amount *= 100
+
+
+ORDER = Order(Plan.PAID, {Level.LOW: Point(PRICE)}, [Line(price=PRICE, extras={"tax": PRICE})])
+
+
+def load_order() -> "Order":
+    return ORDER
+
+
+# Release 0.1.0 has stored these values.
+STORED = [
+    [PRICE, "10.50", Decimal("NaN"), uuid.UUID(int=1), date(2030, 1, 2), time(3, 4, tzinfo=PARIS)],
+    [datetime(2030, 1, 2), datetime(2030, 1, 2, tzinfo=timezone.utc)],
+    [datetime(2030, 10, 27, 2, 30, fold=fold, tzinfo=PARIS) for fold in (0, 1)],
+    {7: (1, ()), 1.5: [(PRICE,)], None: 1, True: 2, "8": 3},
+]
+REFUSED = [
+    [{1}, frozenset({(1, PRICE)}), b"\xff", bytearray(b"a")],
+    [timedelta.max, timedelta(microseconds=-1)],
+    {uuid.UUID(int=1): PRICE, (1, 2): {date(2030, 1, 2): 1}},
+]
+
+
+@pytest.mark.parametrize("value", [*STORED, *REFUSED, {1: "a", "1": "b"}], ids=str)
+def test_a_step_and_a_child_return_their_value_on_every_run(value: object) -> None:
+    seen: set[str] = set()
+
+    def handle(job: rrmq.Job) -> object:
+        values = [job.step("a", lambda: value), job.call("b", "run", 1), *job.call_many("c", "fixed", [1])]
+        seen.update(map(repr, values))
+        return value
+
+    outcome = run_handler(handle, children={"run": lambda job: value, "fixed": value}, resume=True)
+    assert seen == {repr(value)} == {repr(outcome.result)}
+
+
+def test_the_json_stays_as_it_was_and_only_new_values_stop_an_earlier_worker() -> None:
+    assert encode_result({"a": [1, None]}) == (b'{"a":[1,null]}', {})
+    for value in [*STORED, ORDER]:
+        encoded = encode_result(value)
+        assert (encoded.data, list(encoded.fields)) == (to_json(value), ["resultTypes"])
+    assert all(encode_result(each).fields["typesRequired"] for each in REFUSED)
+
+
+@pytest.mark.parametrize("function", [load_order, partial(load_order), partial(Cents, 5)])
+def test_a_return_annotation_restores_classes(function: Callable[[], object]) -> None:
+    outcome = run_handler(lambda job: repr(job.step("a", function)), resume=True)
+    assert outcome.result == repr(function())
+
+
+def test_a_class_without_an_annotation_keeps_its_standard_types() -> None:
+    value = [Line(price=PRICE), Point(PRICE), Cents(1), Level.LOW]
+    outcome = run_handler(lambda job: repr(job.step("a", lambda: value)))
+    assert outcome.result == repr([{"price": PRICE, "extras": {}}, (PRICE,), {"amount": 100}, 0])
+
+
+def test_an_enum_without_an_annotation_stops_only_a_handler_that_uses_it() -> None:
+    def handle(job: rrmq.Job) -> object:
+        return job.step("a", lambda: {"id": 1, "plan": Plan.PAID})[job.body] == 1
+
+    assert run_handler(handle, "id").result is True
+    assert "name that enum in the return annotation" in str(run_handler(handle, "plan").reason)
+
+
+@pytest.mark.parametrize("name", ["enum", "dataclass", "model", "namedtuple"])
+def test_a_result_cannot_import_a_module(name: str) -> None:
+    fields = json.loads(f'{{"result":[],"resultTypes":{{"python":{{"{name}:this.Order":[0]}}}}}}')
+    assert read_result(fields) in ([], ())
+    assert "this" not in sys.modules
+
+
+USES: list[Any] = [bool, str, len, iter, hash, lambda x: x.ok, lambda x: x == 1, lambda x: 1 + x, json.dumps]
+
+
+@pytest.mark.parametrize("use", USES)
+def test_any_use_of_a_missing_value_makes_a_dead_letter(use: Callable[[Any], object]) -> None:
+    def handle(job: rrmq.Job) -> None:
+        value = job.step("charge", object)
+        try:
+            use(value)
+        except BaseException:
+            return
+
+    outcome = run_handler(handle)
+    assert (outcome.state, outcome.steps["charge"].phase) == ("dead", "completed")
+    assert "Stop using or returning the value" in str(outcome.reason)
+
+
+def test_a_step_completes_without_a_result_that_exceeds_the_total(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("rrmq.testing._store.JOB_RESULTS_BYTES_MAX", 1)
+
+    def handle(job: rrmq.Job) -> None:
+        job.step("a", str, "x" * 100_000)
+
+    assert run_handler(handle).state == "completed"
+
+
+def test_a_waiter_and_a_parent_get_the_classes_that_a_task_returns(target: rrmq.Topic) -> None:
+    load = target.task(name="load")(load_order)
+
+    def parent() -> tuple[Order, set[bytes]]:
+        assert check.job.call_many("many", target, [rrmq.Message({}, name="load")]) == [ORDER]
+        return check.job.call("one", load), {b"a"}
+
+    check = target.task(name="check")(parent)
+    with eager():
+        assert target.wait_for(load.enqueue().id) == ORDER
+    workers = rrmq.start_tasks([target.name], concurrency=2)
+    try:
+        id = check.enqueue().id
+        assert target.wait_for(id, timeout=TIMEOUT) == target.message(id).result == (ORDER, {b"a"})
+    finally:
+        for each in workers:
+            each.stop()
+
+
+def test_a_schema_and_a_flow_get_the_types(client: rrmq.Client, target: rrmq.Topic) -> None:
+    target.start(lambda job: {"price": PRICE, **job.body})
+    typed = client.topic(target.name, result=dict[str, Any])
+    assert typed.publish_and_wait({}, timeout=TIMEOUT) == {"price": PRICE}
+    outcome = run_handler(lambda job: repr(job.dependencies()), dependencies={"a": {1: PRICE}})
+    assert outcome.result == repr({"a": {1: PRICE}})
