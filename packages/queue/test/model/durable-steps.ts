@@ -103,7 +103,8 @@ export function recordSteps(
   if (refusal !== undefined) return refusal;
   const flow = before.flow ?? createFlow(state, { topic, held });
   const job = { topic, held, flow };
-  flow.output?.confirm(job);
+  if (steps.length === 0 || steps.some(({ thrownAfter }) => thrownAfter === undefined))
+    flow.output?.confirm(job);
   topic.heldKeys.update(held, flow);
   const isCurrent = command.lastOrder === undefined || command.lastOrder === flow.job?.lastOrder;
   if (command.resetFailures ?? steps.some((each) => isProgress(job, each))) {

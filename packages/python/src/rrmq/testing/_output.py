@@ -49,7 +49,8 @@ class OutputStore:
     def record(self, updates: list[Json], run: int) -> None:
         """Confirms the handler's own values, and ends the sections of the functions that have ended."""
         self.note_run(run)
-        self._open.pop(None, None)
+        if not (updates and all("thrownAfter" in each for each in updates)):
+            self._open.pop(None, None)
         for update in updates:
             if update.keys() & {"result", "droppedResult", "attempt"}:
                 self._supersede(update["name"], run)
