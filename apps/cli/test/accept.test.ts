@@ -55,7 +55,7 @@ describe('rrmq jobs accept', () => {
     expect([code, out]).toEqual([0, '2\n']);
     expect(err.replace(/\b[0-9a-f]{16}\b/, 'ID').split('\n')).toEqual([
       `Difference ID: the handler has not repeated these recorded calls of 2 jobs, such as ${id} in "shown":`,
-      '  run "charge\\u001b[2J" (left out)',
+      '  run "charge\\u001b[2J" (expected next)',
       '  signal "approved" (not reached)',
       '  and 3 later calls',
       expect.stringMatching(/skipped unless.*renamed step will run again.*native race/),

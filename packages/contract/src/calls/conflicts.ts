@@ -19,6 +19,7 @@ export const differenceReportSchema = z.union([
     position: z.int(),
     total: z.int().min(1),
     calls: callsSchema.min(1),
+    added: callsSchema.min(1).exactOptional(),
   }),
   strictObject({
     kind: z.literal('other-bodies'),
@@ -33,7 +34,7 @@ export type StepDifferenceReport = z.infer<typeof differenceReportSchema>;
 
 /** The paragraphs about the report in the description of the endpoint that records steps. */
 export const REPORT_NOTES = [
-  'The `error.data.difference` of such a step says how the handler differs. It is either `{ "kind": "missing-calls", "position", "total", "calls" }` or `{ "kind": "other-bodies", "calls", "recorded", "given" }`, or has only a `kind`, which is `step-kind` for another kind of step under a recorded name, `race-winner` for a missing winner of a race, or `children` for another number of bodies or another topic in a `callMany`. `position` is an integer that only workers interpret, and `total` is the number of recorded calls that the handler has not repeated. `calls` has the `name` and `kind` of the earliest of them, as many as fit in about 3,000 bytes. The handler has left out the first one, and has not reached the others. For `other-bodies`, `calls` has the one `calls` step that got an equal number of other bodies, and `recorded` and `given` are the `ordered` digests of the step and of those bodies.',
+  'The `error.data.difference` of such a step says how the handler differs. It is either `{ "kind": "missing-calls", "position", "total", "calls", "added" }` or `{ "kind": "other-bodies", "calls", "recorded", "given" }`, or has only a `kind`, which is `step-kind` for another kind of step under a recorded name, `race-winner` for a missing winner of a race, or `children` for another number of bodies or another topic in a `callMany`. `position` is an integer that only workers interpret, and `total` is the number of recorded calls that the handler has not repeated. `calls` has the `name` and `kind` of the earliest of them, as many as fit in about 3,000 bytes. The job expects the first one next. `added` has up to three new calls that the handler has made instead, and is omitted if there are none. For `other-bodies`, `calls` has the one `calls` step that got an equal number of other bodies, and `recorded` and `given` are the `ordered` digests of the step and of those bodies.',
   `The bulk action \`accept\` completes that step with the result \`{ "accepted": difference }\`, but only for \`missing-calls\`, or for \`other-bodies\` with \`matchByPosition\`, and only without further fields. If its own difference equals the accepted one, a worker then skips the missing calls, or replaces the digests of the step. From its second report on, a worker sets \`error.data.since\` to the \`startedAt\` of the first. A dead job has died of its conflict if its last report since the latest redrive has \`error.data.final\` set to \`true\`, or is at least ${CONFLICT_WAIT_HOURS} hours later than \`since\`.`,
 ].join('\n\n');
 
@@ -59,7 +60,11 @@ const conflictGroupSchema = object({
   ],
   calls: [
     callsSchema.exactOptional(),
-    'The earliest of those calls. The handler has left out the first one. Each call is skipped unless the handler still makes it, in which case it gets its recorded result. For `other-bodies` with `matchByPosition`, the call whose children are matched by position.',
+    'The earliest of those calls. The job expects the first one next. Each call is skipped unless the handler still makes it, in which case it gets its recorded result. For `other-bodies` with `matchByPosition`, the call whose children are matched by position.',
+  ],
+  added: [
+    callsSchema.exactOptional(),
+    'Some new calls that the handler has made instead, which will run. A renamed step is one of them.',
   ],
 });
 

@@ -315,6 +315,12 @@ async function accept(
     },
     confirm: yes ? undefined : (question) => confirm(io, question),
   });
+  if (difference !== undefined && (shown ?? result).matched === 0)
+    throw new Failure(
+      `No selected job has the difference "${difference}".`,
+      'Pass --dry-run without --difference to list the current differences.',
+      exitCodes.notFound,
+    );
   if (!isDryRun) checkAccepted(shown ?? result, result);
   if (max === undefined) checkIds(topic, ids, shown ?? result, 'conflicting');
 }

@@ -23,7 +23,7 @@ const OBSTACLES: Readonly<Record<Exclude<ConflictGroup['kind'], 'missing-calls'>
 };
 
 const CONSEQUENCES =
-  'Each of these calls is skipped unless the handler still makes it, in which case it gets its recorded result. A renamed step will run again under its new name, and the winner of a native race, such as Promise.race, can change.';
+  'Each of these calls is skipped unless the handler still makes it, in which case it gets its recorded result. A renamed step will run again under its new name, and the winner of a native race, such as Promise.race, can change. Until a job has reached these calls, a later deploy can remove or rename them without a conflict.';
 
 const POSITION_CONSEQUENCES =
   'Each of these bodies gets the result of the child at its position, and no child runs again. If the handler now selects other items or has another order, it gets wrong results.';
@@ -44,7 +44,7 @@ const describeExample = ({ topic, messageId }: ConflictGroup): string =>
   `such as ${messageId} in "${topic}"`;
 
 function describeCalls(group: ConflictGroup): string[] {
-  const { id, jobs, calls = [], total = 0 } = group;
+  const { id, jobs, calls = [], added = [], total = 0 } = group;
   if (group.kind === 'other-bodies')
     return [
       `Difference ${id}: the handler passes other bodies to this call of ${formatQuantity(jobs, 'job')}, ${describeExample(group)}:`,
@@ -55,9 +55,11 @@ function describeCalls(group: ConflictGroup): string[] {
     `Difference ${id}: the handler has not repeated these recorded calls of ${formatQuantity(jobs, 'job')}, ${describeExample(group)}:`,
     ...calls.map(
       ({ name, kind }, at) =>
-        `  ${kind} ${JSON.stringify(name)} (${at === 0 ? 'left out' : 'not reached'})`,
+        `  ${kind} ${JSON.stringify(name)} (${at === 0 ? 'expected next' : 'not reached'})`,
     ),
     ...(unlisted > 0 ? [`  and ${formatQuantity(unlisted, 'later call')}`] : []),
+    ...(added.length > 0 ? ['It makes these new calls instead, which will run:'] : []),
+    ...added.map(({ name, kind }) => `  ${kind} ${JSON.stringify(name)}`),
   ].map((line) => onOneLine(line));
 }
 

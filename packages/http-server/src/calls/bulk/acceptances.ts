@@ -12,9 +12,12 @@ type Selection = Pick<BulkBody, 'ids' | 'differences' | 'matchByPosition'>;
 /** Leaves out the position and the digests, so that the differences that look the same to an operator are one group. */
 function toGroupId({ kind, difference }: Conflict): string {
   if (difference === undefined) return kind;
-  const calls = difference.calls.map((call) => [call.name, call.kind]);
-  const extent = difference.kind === 'missing-calls' ? difference.total : kind;
-  return hash('sha256', JSON.stringify([extent, calls])).slice(0, 16);
+  const missing = difference.kind === 'missing-calls' ? difference : undefined;
+  const { total = kind, added = [] } = missing ?? {};
+  const names = [difference.calls, added].map((calls) =>
+    calls.map((call) => [call.name, call.kind]),
+  );
+  return hash('sha256', JSON.stringify([total, names])).slice(0, 16);
 }
 
 /** Returns the conflict of a job, unless the operation leaves the job out. */
@@ -63,7 +66,10 @@ export class Acceptances {
       jobs: 1,
       topic: this.#source.name,
       messageId: getJobId(this.#holder.number, message),
-      ...(difference?.kind === 'missing-calls' && { total: difference.total }),
+      ...(difference?.kind === 'missing-calls' && {
+        total: difference.total,
+        ...(difference.added && { added: difference.added }),
+      }),
       ...(difference && { calls: difference.calls }),
     });
   }
