@@ -85,7 +85,7 @@ describe('/readyz?verbose', () => {
 
 describe('a node below the lowest served version', () => {
   const ADVICE =
-    'This node does not serve until it reaches cluster version 27. If "rrmq cluster status" shows a lower version, make this node the leader with "rrmq cluster transfer --to ID".';
+    'This node does not serve until it reaches cluster version 27. If "rrmq cluster status" shows a lower version, roll this node back to release 0.1.0, run "rrmq cluster finalize", and upgrade it again. Or make it the leader with "rrmq cluster transfer --to ID", which raises the version permanently.';
 
   async function startAt21() {
     const group = await TestGroup.start(21, 27);
