@@ -195,6 +195,10 @@ class HandlerRun(HandlerCall[Delivery]):
             # The run may only be waiting for a lock or an event loop that the hung handler blocks.
             is_excused = parts.observer.has_hung_handler()
             late = self._conclude_late(None if is_excused else limit)
+        # Under the worker command, the key stays blocked until the handler has ended.
+        ends_order = self.kill_at is None
+        if self.is_batch:
+            self._abort(ends_order=ends_order)
         # A slow report before the outcomes would give the handler time to complete the jobs.
         for each in late if is_excused else ():
             text = "Job %s in %r has timed out beside a hung handler, and runs again without a failure."
@@ -202,8 +206,8 @@ class HandlerRun(HandlerCall[Delivery]):
         if not is_excused:
             error = TimeoutError(limit.reason)
             report_batch_failure(late, parts.codec.name, error, is_final=limit.kind == "reject")
-        # Under the worker command, the key stays blocked until the handler has ended.
-        self._abort(ends_order=self.kill_at is None)
+        if not self.is_batch:
+            self._abort(ends_order=ends_order)
 
     def interrupt(self) -> None:
         """Interrupts the handler and releases its jobs, because the worker's stop has timed out."""
