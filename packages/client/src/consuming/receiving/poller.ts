@@ -5,8 +5,8 @@
  * - `starting`: The consumer fetches the topic's settings instead. → `ended`, `failed`
  * - `sent`: The node answers at once. → `waiting` if the node holds the request, `ended`, `failed`
  * - `waiting`: The node waits for jobs. A long poll begins in this state. → `ended`, `failed`
- * - `failed`: The retries are used up. → `ended`, after a pause. A permanent error also aborts the
- *   consumer.
+ * - `failed`: The retries are used up. → `ended`, after a pause if the error is temporary. A
+ *   permanent error also aborts the consumer.
  * - `ended`: Any jobs are in the buffer, and the poller considers the next request.
  *
  * The poller sends a request only while the `Lifecycle` is `running`, `Demand` wants jobs, and no

@@ -11,7 +11,7 @@
  * they do not run beside a job that is at risk.
  *
  * - `off`: No job waits. → `exclusive` when a suspect arrives, or `guarding` for a job at risk
- * - `exclusive`: Every job waits for its turn. → `guarding` after 30 seconds or the last suspect
+ * - `exclusive`: Every job waits for its turn. → `guarding` or `off` after 30 seconds or the last suspect
  * - `guarding`: Jobs with a `crashRisk` wait, as does any job until the others are spared.
  *   → `exclusive` for the first suspect, or `off` when no suspect, job at risk or turn is left
  */

@@ -1,4 +1,7 @@
-"""Keeps a job that crashes its process from making other jobs dead letters."""
+"""Keeps a job that crashes its process from making other jobs dead letters.
+
+It has the states `off`, `exclusive` and `guarding`, whose transitions `isolation.ts` lists.
+"""
 
 import asyncio
 from dataclasses import dataclass

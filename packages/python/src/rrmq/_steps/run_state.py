@@ -1,4 +1,11 @@
-"""Defines the states of one run of a handler."""
+"""Defines the states of one run of a handler. Every state can lead to `ENDED`.
+
+- `ACTIVE` -> `IDLE` when the handler only waits, or `DRAINING` when its outcome is decided
+- `IDLE` -> `ACTIVE` with a slot, `SUSPENDING` after the idle period, or `DRAINING`
+- `SUSPENDING` -> `SUSPENDED`, or `IDLE` if the cluster refuses
+- `SUSPENDED` -> `RESUMING` when the handler continues or needs its lease
+- `RESUMING` -> `IDLE` with a new lease
+"""
 
 from enum import Enum, auto
 

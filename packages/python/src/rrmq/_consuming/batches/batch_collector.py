@@ -1,4 +1,9 @@
-"""Decides when buffered jobs form a batch. JavaScript has the same rules in `batch-collector.ts`."""
+"""Decides when buffered jobs form a batch. JavaScript has the same rules in `batch-collector.ts`.
+
+- Empty: The buffer has no job. -> waiting or due, when jobs arrive
+- Waiting: The batch is partial. -> due when it is full, its wait ends or the worker stops, or empty
+- Due: `take` returns the batch once its leases are confirmed. The next batch then begins.
+"""
 
 import asyncio
 import math
