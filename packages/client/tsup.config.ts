@@ -15,6 +15,7 @@ import {
   latePackage,
   sourceFiles,
 } from '../../scripts/packing/esbuild-plugins.ts';
+import { findInternalMembers } from '../../scripts/packing/internal-members.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 
 /** Uses `x.web.ts` wherever the source imports an `x.ts` that has such a counterpart. */
@@ -77,6 +78,9 @@ async function writeCommonJsTypes(entry: string): Promise<void> {
   await writeFile(`dist/${entry}.d.cts`, text);
 }
 
+/** The HTTP API and the embedded queue of a test both name members of the SDK's objects. */
+const PEER_FOLDERS = ['../contract/src', '../../apps/node/src/embedded'];
+
 const common = {
   dts: false,
   silent: true,
@@ -123,5 +127,9 @@ export default defineConfig([
     plugins: [compression(), compression({ hoist_funs: true })],
     sourcemap: true,
     esbuildPlugins: [webFiles, computedFiles, licenseNotices],
+    esbuildOptions(options) {
+      common.esbuildOptions(options);
+      options.mangleProps = findInternalMembers('src', PEER_FOLDERS);
+    },
   },
 ]);
