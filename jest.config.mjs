@@ -32,7 +32,7 @@ const CORE = [
   'apps/node/test/e2e/{backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
   'apps/node/test/e2e/{power-cut,python-sdk,restore,restore-from,snapshot,tokens,upgrade}',
   'apps/simulator/test/seed-sample',
-  'packages/client/test/e2e/{consume,handler-rules,publishing,steps}',
+  'packages/client/test/e2e/{consume,handler-rules,ordinary-handlers,publishing,steps}',
 ];
 
 /** Tests with browsers, proxies, other languages and runtimes, and of the guides, the CLI and the packaging. */
