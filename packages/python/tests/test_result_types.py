@@ -110,15 +110,22 @@ def test_a_return_annotation_restores_classes(function: Callable[[], object]) ->
 def test_a_class_without_an_annotation_keeps_its_standard_types() -> None:
     value = [Line(price=PRICE), Point(PRICE), Cents(1), Level.LOW]
     outcome = run_handler(lambda job: repr(job.step("a", lambda: value)))
-    assert outcome.result == repr([{"price": PRICE, "extras": {}}, (PRICE,), {"amount": 100}, 0])
+    assert outcome.result == repr([{"price": PRICE, "extras": {}}, (PRICE,), {"amount": 100}, Level.LOW])
 
 
-def test_an_enum_without_an_annotation_stops_only_a_handler_that_uses_it() -> None:
+def test_an_enum_needs_no_annotation() -> None:
+    outcome = run_handler(lambda job: job.step("a", lambda: [Plan.PAID])[0] is Plan.PAID, resume=True)
+    assert outcome.result is True
+
+
+def test_an_ambiguous_enum_stops_only_a_handler_that_uses_it() -> None:
+    kinds = [enum.Enum("Twin", "PAID") for _ in range(2)]
+
     def handle(job: rrmq.Job) -> object:
-        return job.step("a", lambda: {"id": 1, "plan": Plan.PAID})[job.body] == 1
+        return job.step("a", lambda: {"id": 1, "plan": kinds[0].PAID})[job.body] == 1
 
     assert run_handler(handle, "id").result is True
-    assert "name that enum in the return annotation" in str(run_handler(handle, "plan").reason)
+    assert "name it in the return annotation" in str(run_handler(handle, "plan").reason)
 
 
 @pytest.mark.parametrize("name", ["enum", "dataclass", "model", "namedtuple"])

@@ -98,7 +98,7 @@ class Job(BaseJob[Body]):
     def step(self, name: str, function: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """Calls `function` unless the step is already recorded, and returns its result.
 
-        Standard types such as `Decimal`, dates, sets and tuples are restored. So are the enums, dataclasses
+        Standard types such as `Decimal`, dates, enums, sets and tuples are restored. So are the dataclasses
         and models that the function's return annotation names. If the result cannot be stored, the step still
         completes, but returns a placeholder whose use makes the job a dead letter.
 

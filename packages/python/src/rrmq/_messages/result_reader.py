@@ -1,7 +1,7 @@
 """Restores the types that `result_writer.py` has recorded.
 
-A recorded name only selects among the classes of a return annotation, so a result can never make its reader
-import a module or build another class.
+A recorded name only selects among the loaded enums and the classes of a return annotation, so a result can
+never make its reader import a module or build another class.
 """
 
 import base64
@@ -160,7 +160,7 @@ class _Reader:
             # Unlike that of a `StrEnum` or an `IntEnum`, the value of this member would not equal the member.
             enum = detail.rpartition(".")[2]
             return self._replace(
-                f"It has a member of {enum}. To restore it, name that enum in the return annotation."
+                f"It has a member of {enum}. To restore it, import that enum, or name it in the return annotation."
             )
         if name not in _BUILDERS:
             return value
@@ -174,7 +174,14 @@ class _Reader:
         matches = exact or [
             each for each in fitting if name_class(each).rpartition(".")[2] == path.rpartition(".")[2]
         ]
+        if not matches and name in ("enum", "mixed-enum"):
+            matches = [each for each in _list_enums(Enum) if name_class(each) == path]
         return matches[0] if len(matches) == 1 else None
+
+
+def _list_enums(base: type[Enum]) -> set[type[Enum]]:
+    """Returns the enums that the process has already defined, whose members exist without being built."""
+    return {each for kind in base.__subclasses__() for each in (kind, *_list_enums(kind))}
 
 
 def _find_member(kind: type[Enum], value: object) -> Enum:
