@@ -172,7 +172,8 @@ async def wait_for_both(job: rrmq.AsyncJob) -> None:
     await asyncio.gather(job.wait_for_signal("paid"), job.sleep("nap", DAY))
 
 
-def sleep_at_random(job: rrmq.Job) -> None:
+def sleep_after_random_step(job: rrmq.Job) -> None:
+    job.step(str(uuid.uuid4()), int)
     job.sleep(str(uuid.uuid4()), DAY)
 
 
@@ -200,9 +201,9 @@ def snooze(job: rrmq.Job) -> None:
             {"step_policy": rrmq.StepPolicy(max_failures="unlimited")},
             "never",
         ),
-        (sleep_at_random, {}, "instead of the recorded step"),
+        (sleep_after_random_step, {}, "instead of the recorded step"),
         (step_at_random, {"resume": True}, "instead of the recorded step"),
-        (sleep_at_random, {"strict_steps": False}, "did not call the recorded step"),
+        (sleep_after_random_step, {"strict_steps": False}, "did not call the recorded step"),
         (step_at_random, {"strict_steps": False, "resume": True}, "did not call the recorded step"),
     ],
 )

@@ -160,7 +160,7 @@ class _Reader:
             # Unlike that of a `StrEnum` or an `IntEnum`, the value of this member would not equal the member.
             enum = detail.rpartition(".")[2]
             return self._replace(
-                f"It has a member of {enum}. To restore it, import that enum, or name it in the return annotation."
+                f"It has a member of {enum}. Import that enum, or name it in the return annotation."
             )
         if name not in _BUILDERS:
             return value
