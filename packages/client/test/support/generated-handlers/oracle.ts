@@ -123,14 +123,6 @@ const DELIVERY_MS = 2500;
 
 const isFailure = (value: string | undefined): boolean => value?.startsWith('threw') === true;
 
-/** Returns the position at which a run has received a result, or `Infinity`. */
-const indexIn = ({ received }: Run, activity: Activity): number =>
-  (received.indexOf(activity) + 1 || Infinity) - 1;
-
-/** Returns the number of results that a run had received when it made a call, or `Infinity`. */
-const calledIn = (run: Run, { calls }: Activity): number =>
-  calls.find((call) => call.run === run)?.received ?? Infinity;
-
 export class Oracle {
   readonly runs: Run[] = [];
   readonly activities = new Map<string, Activity>();
