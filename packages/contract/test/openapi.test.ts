@@ -35,7 +35,7 @@ describe('The OpenAPI document', () => {
     expect(names).toEqual(new Set(Object.keys(components.schemas)));
   });
 
-  it('has no untyped values except bodies, results and progress', () => {
+  it('has no untyped values except bodies, results, their types and progress', () => {
     const open = Object.entries(components.schemas).flatMap(([name, schema]) =>
       [...within(schema)].flatMap(({ properties = {} }) =>
         Object.entries(properties)
@@ -45,21 +45,28 @@ describe('The OpenAPI document', () => {
     );
     expect(open.toSorted()).toEqual([
       'AckRequest.result',
+      'AckRequest.resultTypes',
       'AddChildrenRequest.body',
       'AppendOutputRequest.value',
       'Delivery.body',
       'Flow.progress',
       'FlowStep.progress',
       'FlowStep.result',
+      'FlowStep.resultTypes',
       'FollowUp.body',
       'GetDependenciesReply.result',
+      'GetDependenciesReply.resultTypes',
       'GetResultsReply.result',
+      'GetResultsReply.resultTypes',
       'ListChildrenReply.result',
+      'ListChildrenReply.resultTypes',
       'ListStepsReply.data',
       'ListStepsReply.result',
+      'ListStepsReply.resultTypes',
       'Message.body',
       'Message.progress',
       'Message.result',
+      'Message.resultTypes',
       'NewMessage.body',
       'PatchMessageRequest.body',
       'ProgressRequest.progress',
@@ -67,17 +74,21 @@ describe('The OpenAPI document', () => {
       'PutScheduleRequest.body',
       'RecordStepsReply.data',
       'RecordStepsReply.result',
+      'RecordStepsReply.resultTypes',
       'RecordStepsRequest.body',
       'RecordStepsRequest.data',
       'RecordStepsRequest.result',
+      'RecordStepsRequest.resultTypes',
       'Schedule.body',
       'SchedulePage.body',
       'SeedPopReply.message',
       'SendSignalRequest.payload',
       'Settlements.progress',
       'Settlements.result',
+      'Settlements.resultTypes',
       'StepChanges.data',
       'StepChanges.result',
+      'StepChanges.resultTypes',
       'UpdateJobRequest.body',
     ]);
   });
