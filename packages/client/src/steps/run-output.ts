@@ -1,5 +1,6 @@
 import { invalidCall } from '../common/error.ts';
 import type { Emitter } from '../output/output-writer.ts';
+import { performance } from '../platform/timers.ts';
 import type { ExecutionHost } from './execution-host.ts';
 import type { RunContext } from './run-context.ts';
 import type { RunDispatcher } from './run-dispatcher.ts';
@@ -9,6 +10,9 @@ import type { Scope } from './step-call.ts';
 import type { StepCalls } from './step-calls.ts';
 import type { TurnScheduler } from './turn-scheduler.ts';
 
+/** How long a run holds its progress back for a finished sleep, which the handler may never call. */
+const SLEEP_HOLD_MS = 1000;
+
 /** Attributes the output of a run and holds its progress back, so that a replay repeats neither. */
 export class RunOutput {
   readonly #host: ExecutionHost;
@@ -17,6 +21,7 @@ export class RunOutput {
   readonly #lifecycle: RunLifecycle;
   readonly #link: RunLink;
   readonly #dispatcher: RunDispatcher;
+  readonly #startMs = performance.now();
   /** Sends the latest progress report, if `holdProgress` has postponed it. */
   #heldProgress: (() => void) | undefined;
   #hasDroppedOutput = false;
@@ -49,7 +54,18 @@ export class RunOutput {
    * handler emits now.
    */
   get mayRepeat(): boolean {
-    return this.#isReplaying || this.#calls.precedesInterrupted;
+    return this.#isReplaying || this.#precedesSleep || this.#calls.precedesInterrupted;
+  }
+
+  get #precedesSleep(): boolean {
+    return this.#lifecycle.ending === undefined && this.#calls.precedesSleep;
+  }
+
+  get #holdsProgress(): boolean {
+    return (
+      this.#isReplaying ||
+      (this.#precedesSleep && !this.#turns.isDue(this.#startMs + SLEEP_HOLD_MS))
+    );
   }
 
   get #isReplaying(): boolean {
@@ -69,7 +85,7 @@ export class RunOutput {
    */
   holdProgress(report: () => void): boolean {
     const isHeld =
-      this.#lifecycle.isAway || (this.#isReplaying && this.#calls.scope === this.#calls.root);
+      this.#lifecycle.isAway || (this.#holdsProgress && this.#calls.scope === this.#calls.root);
     this.#heldProgress = isHeld ? report : undefined;
     if (isHeld) {
       this.#calls.noteSkippedWork();
@@ -80,7 +96,7 @@ export class RunOutput {
 
   /** Sends the postponed progress report, unless the run is still replaying. */
   sendProgress(): void {
-    if (this.#heldProgress !== undefined && !this.#isReplaying) this.#heldProgress();
+    if (this.#heldProgress !== undefined && !this.#holdsProgress) this.#heldProgress();
   }
 
   dropProgress(): void {

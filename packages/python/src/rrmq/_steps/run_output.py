@@ -1,10 +1,15 @@
 """Attributes the output of a run and holds its progress back, so that a replay repeats neither."""
 
+from time import monotonic
+
 from .._common.log import log
 from .calls import CallState, Scope
 from .run_context import RunContext
 from .run_dispatcher import RunDispatcher
 from .run_state import RunState
+
+# How long a run holds its progress back for a finished sleep, which the handler may never call.
+SLEEP_HOLD_SECONDS = 1
 
 
 class RunOutput:
@@ -18,6 +23,7 @@ class RunOutput:
         self._dispatcher = dispatcher
         self._has_lost_output = False
         self._held_progress = b""
+        self._started_at = monotonic()
 
     @property
     def is_replaying(self) -> bool:
@@ -27,7 +33,14 @@ class RunOutput:
     def may_repeat(self) -> bool:
         """Whether an earlier run got further, and may have stored the output that the handler emits now."""
         # A function that its output has recorded has no place in the order, but is part of the past.
-        return self.is_replaying or bool(self._ledger.interrupted)
+        return self.is_replaying or self._ledger.root.order.precedes_sleep or bool(self._ledger.interrupted)
+
+    @property
+    def _holds_progress(self) -> bool:
+        return self.is_replaying or (
+            self._ledger.root.order.precedes_sleep
+            and not self._turns.has_passed(self._started_at + SLEEP_HOLD_SECONDS)
+        )
 
     def emit(self, value: bytes, scope: Scope, *, is_inferred: bool) -> None:
         """Takes a value, unless it comes from an attempt that has ended."""
@@ -51,14 +64,14 @@ class RunOutput:
 
     def report_progress(self, value: bytes, *, is_in_function: bool) -> None:
         """Holds progress while the handler passes through recorded steps, so that it never runs backward."""
-        is_held = not is_in_function and self.is_replaying
+        is_held = not is_in_function and self._holds_progress
         self._held_progress = value if is_held else b""
         if not is_held:
             self._consumer.leases.report_progress(self._delivery, value)
 
     def send_progress(self) -> None:
         """Sends the held progress, unless the run is still replaying."""
-        if self._held_progress and not self.is_replaying and self._dispatcher.is_settled():
+        if self._held_progress and not self._holds_progress and self._dispatcher.is_settled():
             self.report_progress(self._held_progress, is_in_function=False)
 
     def send_final_progress(self) -> None:
