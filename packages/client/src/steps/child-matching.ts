@@ -19,7 +19,7 @@ export function matchChildren(
   const { total, topic, digests: recorded } = step.children ?? {};
   if (total !== children.total)
     return [
-      `The job recorded ${key} with ${total} children, but the handler now passes ${children.total} bodies. Compute the bodies in a step, so that every run gets the same ones.`,
+      `The job recorded ${key} with ${total} children, but the handler now passes ${children.total} bodies. Compute the bodies in a step.`,
       { kind: 'children' },
     ];
   if (hasUnpublished(step) && topic !== children.topic)

@@ -50,7 +50,7 @@ export function describeUnreadable(
   if (requiresTypes(result)) return { resultDropped: true, reason: TYPES_REQUIRED_REASON };
   if (!isDroppedResult(result)) return undefined;
   const reason =
-    'It has completed without a value. An SDK of release 0.2.0 or later can continue the job after a redrive.';
+    'It has completed without a value. An SDK of release 0.1.0 stops at such a step. If a job has died of that, upgrade the SDK and redrive the job.';
   return { resultDropped: true, reason };
 }
 
