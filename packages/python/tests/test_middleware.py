@@ -65,6 +65,9 @@ def test_middleware_decides_a_job_by_returning_a_value(
     def middleware(job: rrmq.Job, call_next: Next) -> object:
         if job.body == "skip":
             return "skipped"
+        if job.body == "ack":
+            job.ack()
+            return None
         with suppress(KeyError):
             call_next()
             return None
@@ -75,8 +78,8 @@ def test_middleware_decides_a_job_by_returning_a_value(
         return {"run": "ran"}[job.body]
 
     topic.start(handle, middleware=[middleware])
-    results = [topic.publish_and_wait(body, timeout=TIMEOUT) for body in ("skip", "fail", "run")]
-    assert results == ["skipped", "recovered", "ran"]
+    results = [topic.publish_and_wait(body, timeout=TIMEOUT) for body in ("skip", "ack", "fail", "run")]
+    assert results == ["skipped", None, "recovered", "ran"]
     assert cluster.stats(target.name)["published"] == 1
 
 

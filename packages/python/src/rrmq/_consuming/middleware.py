@@ -117,9 +117,10 @@ class _Next:
         """Returns the result or the exception of a middleware that has returned `value`."""
         if self._is_called and not self._has_ended:
             raise TypeError(f"{self.name} returned before call_next() had finished. Await it or wait for it.")
-        if value is None and not self._is_called:
+        if value is None and not (self._is_called or self._job._delivery.may_return):
             raise TypeError(
-                f"{self.name} did not call call_next(). To skip the handler, return a value other than None."
+                f"{self.name} did not call call_next(). To skip the handler, call job.ack() or return a "
+                "value other than None."
             )
         return self.outcome if value is None else require_finished(value, self.name)
 
