@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from pydantic import BaseModel
+from pydantic import BaseModel, Field
 
 import rrmq
 from rrmq._steps.child_digests import ChildDigests, digest_message
@@ -60,13 +60,14 @@ def test_a_set_gets_its_results_in_the_order_of_the_current_run() -> None:
     assert resume(first, later, lambda job: job.body) == list(later)
 
 
-def test_the_order_of_a_set_inside_a_model_does_not_matter() -> None:
+@pytest.mark.parametrize("key", ["tags", "userTags"])
+def test_the_order_of_a_set_inside_a_model_does_not_matter(key: str) -> None:
     class Tagged(BaseModel):
-        tags: set[int]
+        tags: set[int] = Field(alias=key)
 
-    first, later = Tagged.model_validate({"tags": [0, 8]}), Tagged.model_validate({"tags": [8, 0]})
+    first, later = Tagged.model_validate({key: [0, 8]}), Tagged.model_validate({key: [8, 0]})
     assert first.model_dump_json() != later.model_dump_json()
-    assert resume([first], [later], lambda job: sorted(job.body["tags"])) == [[0, 8]]
+    assert resume([first], [later], lambda job: sorted(job.body[key])) == [[0, 8]]
 
 
 @pytest.mark.parametrize("option", ["name", "key"])
@@ -83,6 +84,12 @@ def test_the_identity_of_a_message_is_computed_from_its_body() -> None:
     assert resume(first, later, lambda job: job.body["id"], identity=lambda body: body["id"]) == [2, 1]
     with pytest.raises(AssertionError, match="other bodies"):
         resume(first, later, lambda job: job.body["id"])
+
+
+def test_only_equal_bodies_may_share_an_identity() -> None:
+    assert resume([1, 1], [1, 1], lambda job: job.body, identity=lambda _: "row") == [1, 1]
+    outcome = run_handler(lambda job: job.call_many("rows", "rows", [1, 2], identity=lambda _: "row"))
+    assert "'row' of child 1 is not unique" in str(outcome.reason)
 
 
 @pytest.mark.parametrize("has_identity", [False, True])

@@ -61,6 +61,7 @@ export class ChildList {
     this.#fields = fields;
     const content = { contentType: fields.contentType };
     const digests: string[] = [];
+    const identified = new Map<string, string>();
     for (const [index, body] of bodies.entries()) {
       const message = encodeMessage(body, content, `bodies[${index}]`);
       const bytes =
@@ -68,7 +69,18 @@ export class ChildList {
       this.#largestBytes = Math.max(this.#largestBytes, bytes);
       const json = encodeInline(message);
       this.#messages.push(json);
-      digests.push(digestMessage(identity ? encodeIdentity(identity(body, index), index) : json));
+      const name = `identity(bodies[${index}])`;
+      const value = identity?.(body, index);
+      const digest = digestMessage(identity ? encodeInline(encodeMessage(value, {}, name)) : json);
+      digests.push(digest);
+      if (identity === undefined) continue;
+      // Bodies that share an identity would match by position, and could get each other's results.
+      if ((value ?? null) === null || (identified.get(digest) ?? json) !== json)
+        throw invalidCall(
+          'invalid-parameter',
+          `${name} is missing or not unique. Return a value such as an ID.`,
+        );
+      identified.set(digest, json);
     }
     this.digests = new ChildDigests(digests);
   }
@@ -132,12 +144,4 @@ export class ChildList {
     }
     return page.join(',');
   }
-}
-
-function encodeIdentity(value: unknown, index: number): string {
-  const name = `identity(bodies[${index}])`;
-  // A misspelled field would make all children equal, so that they match by position.
-  if (value === undefined || value === null)
-    throw invalidCall('invalid-parameter', `${name} is ${value}. Return a value such as an ID.`);
-  return encodeInline(encodeMessage(value, {}, name));
 }

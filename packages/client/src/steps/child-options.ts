@@ -16,7 +16,8 @@ export interface ChildOptions extends Omit<MessageFields, 'dedupUntil' | 'onDupl
 export interface CallManyOptions<Body = unknown> extends Omit<ChildOptions, 'dedupId'> {
   /**
    * Returns the JSON value, such as an ID, by which a resumed handler finds the child of a body.
-   * Use it if the bodies contain a timestamp or a signed URL. Default: the whole body.
+   * Use it if the bodies contain a timestamp or a signed URL. Other bodies must get other values.
+   * Default: the whole body.
    */
   readonly identity?: ((body: Body, index: number) => unknown) | undefined;
   /** Waits for every child, and returns the outcomes like `Promise.allSettled`. Default: `false`. */

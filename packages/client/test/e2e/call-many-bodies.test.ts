@@ -83,12 +83,14 @@ describe('a resumed job.callMany', () => {
 
   it.each([
     ['id', 'must be a function'],
-    [() => undefined, 'identity(bodies[0]) is undefined'],
+    [() => undefined, 'identity(bodies[0]) is missing'],
     [() => Promise.resolve(1), 'identity(bodies[0]) is'],
+    [() => null, 'identity(bodies[0]) is missing'],
+    [() => 'row-undefined', 'identity(bodies[2]) is missing or not unique'],
   ])('refuses the identity %p', async (identity, text) => {
     const options = { identity: identity as () => unknown };
-    await expect(runTwice((job) => job.callMany('all', 'children', [1], options))).rejects.toThrow(
-      text,
-    );
+    await expect(
+      runTwice((job) => job.callMany('all', 'children', [1, 1, 2], options)),
+    ).rejects.toThrow(text);
   });
 });

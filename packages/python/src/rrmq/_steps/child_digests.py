@@ -14,6 +14,7 @@ from typing import Any
 
 from .._common.contract import CHILD_DIGEST_CHARS
 from .._common.json import Json
+from .._common.models import get_output_key
 from .._common.schema import to_json
 
 
@@ -37,6 +38,12 @@ def _to_utf16(name: str) -> bytes:
     return name.encode("utf-16-be", "surrogatepass")
 
 
+def _read_fields(source: object) -> dict[str, object]:
+    """Returns the attributes of an object, by their names and by their aliases."""
+    fields: dict[str, object] = dict(getattr(source, "__dict__", {}))
+    return fields | {get_output_key(source, name): each for name, each in fields.items()}
+
+
 def _to_canonical(value: object, source: object = None) -> str:
     """Serializes parsed JSON as RFC 8785 does, except that an integer keeps all its digits.
 
@@ -50,7 +57,7 @@ def _to_canonical(value: object, source: object = None) -> str:
         items = map(_to_canonical, value)
         return f"[{','.join(sorted(items) if isinstance(source, Set) else items)}]"
     if isinstance(value, dict):
-        sources = source if isinstance(source, dict) else getattr(source, "__dict__", {})
+        sources = source if isinstance(source, dict) else _read_fields(source)
         members = []
         # A comprehension would need a second stack frame for each level of a deep value.
         for name in sorted(value, key=_to_utf16):

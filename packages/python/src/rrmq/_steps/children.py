@@ -38,23 +38,35 @@ class Matching:
         self.is_from_set = is_from_set
         self._digests: list[str] = []
         self._options: list[Mapping[str, Any]] = []
+        # The encoded message for the digest of each identity.
+        self._identified: dict[str, bytes] = {}
 
     def add(self, given: object, message: bytes) -> None:
         body, options = (given.body, given.options) if isinstance(given, Message) else (given, {})
+        is_task = isinstance(given, TaskCall)
         if self.identity is None:
-            is_task = isinstance(given, TaskCall)
             source = {"args": given.args} if isinstance(given, TaskCall) else body
             self._digests.append(digest_message(message, source, is_task=is_task))
             # The options of a task follow from its arguments.
             self._options.append({} if is_task else options)
             return
         value = self.identity(*given.args) if isinstance(given, TaskCall) else self.identity(body)
-        # A missing return statement would make all children equal, so that they match by position.
         if value is None:
             raise TypeError(
                 f"identity returned None for child {len(self._digests)}. Return a value such as an ID."
             )
-        self._digests.append(digest_message(_IDENTITY_CODEC.encode(value, {}), value))
+        digest = digest_message(_IDENTITY_CODEC.encode(value, {}), value)
+        # Bodies that share an identity would match by position, and could get each other's results.
+        earlier = self._identified.setdefault(digest, message)
+        if (
+            earlier is not message
+            and len({digest_message(each, None, is_task=is_task) for each in (earlier, message)}) > 1
+        ):
+            raise ValueError(
+                f"The identity {value!r} of child {len(self._digests)} is not unique. "
+                "Return a value such as an ID."
+            )
+        self._digests.append(digest)
 
     def finish(self) -> ChildDigests:
         return ChildDigests(self._digests if self.identity else distinguish(self._digests, self._options))
