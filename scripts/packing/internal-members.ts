@@ -10,6 +10,8 @@ const DECLARATION = /(?<=^ {2}(?:async |get |static )?|readonly )[a-z]\w+(?=\??[
 const COMMENT = /^\s*(?:\/\/|\/?\*).*$/gm;
 const WORD = /\w+/g;
 const WORD_WITHOUT_DOT = /(?<![\w.])\w+/g;
+/** Matches a type that lists members, whose quoted names do not exist at run time. */
+const MEMBER_LIST = /\b(?:Pick|Omit)<(?:[^<>]|<[^<>]*>)*>/g;
 const QUOTED_WORD = /(?<=['"`])\w+(?=['"`])/g;
 
 function readSources(folder: string): [path: string, code: string][] {
@@ -48,7 +50,7 @@ export function findInternalMembers(sdkFolder: string, peerFolders: readonly str
   };
   for (const [, code] of peerFolders.flatMap(readSources)) keep(code, WORD);
   for (const [path, code] of readSources(sdkFolder)) {
-    keep(code, QUOTED_WORD);
+    keep(code.replaceAll(MEMBER_LIST, ''), QUOTED_WORD);
     // A registered symbol leads to objects that other packages or other copies of the SDK use.
     if (!INTERNAL.test(path) || code.includes('Symbol.for(')) keep(code, WORD_WITHOUT_DOT);
     else if (index.includes(`/${path}`)) keep(code, DECLARATION);
