@@ -11,7 +11,7 @@ from sqlalchemy.orm import defer
 from sqlmodel import Field, Session, SQLModel, create_engine, select
 
 import rrmq
-from rrmq.testing import capture
+from rrmq.testing import capture, run_handler
 
 
 class Order(SQLModel, table=True):
@@ -84,6 +84,20 @@ def test_a_publish_without_a_schema_omits_the_columns_that_are_not_loaded(
     [receipt, *_] = topic.publish_many([order, {"a": [order]}, Parcel(order), Invoice(orders=[order])])
     assert [each.body for each in topic.peek()] == [body, {"a": [body]}, {"order": body}, {"orders": [body]}]
     assert topic.signal(receipt.id, "paid", order)
+
+
+@pytest.mark.parametrize("load", [*EXPIRED, update, defer_state])
+def test_a_step_invents_no_value_for_a_column_that_is_not_loaded(session: Session, load: Load) -> None:
+    order = load(session)
+
+    def read() -> tuple[Order, Invoice]:
+        return order, Invoice(orders=[order])
+
+    def handle(job: rrmq.Job) -> object:
+        row, invoice = job.step("a", read)
+        return [row, *invoice.orders] == [order.model_dump()] * 2
+
+    assert run_handler(handle).result is True
 
 
 @pytest.mark.parametrize("load", EXPIRED)

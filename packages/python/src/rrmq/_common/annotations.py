@@ -121,9 +121,16 @@ def _walk_return(function: Any) -> Iterator[type]:
         yield from _walk_return(inner.__call__)
 
 
-def list_return_classes(functions: Iterable[object]) -> Classes:
-    """Returns the classes that the return annotations mention, and those that their fields mention."""
+@lru_cache(maxsize=CACHED_MAX)
+def _list_model_classes(model: Any) -> Classes:
+    hints = (info.annotation for info in model.model_fields.values())
+    return frozenset(each for hint in hints for each in _walk(hint, _get_names(model), []))
+
+
+def list_return_classes(functions: Iterable[object], schema: object = None) -> Classes:
+    """Returns the classes that the return annotations, the schema and the fields of those classes mention."""
     pending = [each for function in functions for each in _walk_return(function)]
+    pending += _walk(schema, {}, [])
     found: set[type] = set()
     while pending:
         if (kind := pending.pop()) not in found:
@@ -131,6 +138,8 @@ def list_return_classes(functions: Iterable[object]) -> Classes:
             fields = getattr(kind, "_fields", ()) if issubclass(kind, tuple) else ()
             if dataclasses.is_dataclass(kind):
                 fields = [each.name for each in dataclasses.fields(kind)]
+            elif hasattr(kind, "__pydantic_validator__"):
+                pending += _list_model_classes(kind)
             pending += (each for field in fields for each in list_field_classes(kind, field))
     return frozenset(found)
 

@@ -119,6 +119,7 @@ class Schema:
     """Validates values with Pydantic. Without a type, it passes them through."""
 
     def __init__(self, annotation: Any = None) -> None:
+        self.annotation = annotation
         self._adapter: Any = None
         if annotation is not None and annotation is not bytes:
             try:

@@ -12,13 +12,15 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime, time, timedelta
 from enum import Enum
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import accumulate
-from typing import Any
+from typing import Any, NoReturn
 
 from .._common.annotations import Classes, list_return_classes
 from .._common.json import require_parsed
-from .._common.schema import Schema, get_schema, to_json
+from .._common.missing import Missing
+from .._common.schema import Schema
+from .result_classes import build_dataclass, build_model, load_with_schema
 from .result_writer import TEXT_TYPES, name_class
 
 # The functions of this process's tasks, by the name of their topic and then by their own.
@@ -36,9 +38,12 @@ _BUILDERS: dict[str, Callable[[Any], object]] = {
     "dict": dict,
     "bytes": base64.b64decode,
     "bytearray": lambda text: bytearray(base64.b64decode(text)),
+    "octets": bytearray,
+    "seconds": lambda seconds: timedelta(seconds=seconds),
     "timedelta": lambda text: timedelta(microseconds=int(text.replace(".", ""))),
     **{name: parse for name, (_, parse) in TEXT_TYPES.items()},
 }
+_NOTES = ("unset", "attribute", "inexact")
 _IS_OF_KIND: dict[str, Callable[[type], bool]] = {
     "enum": lambda kind: issubclass(kind, Enum),
     "mixed-enum": lambda kind: issubclass(kind, Enum),
@@ -62,99 +67,139 @@ def _add_zone(value: Any, key: str) -> object:
     if isinstance(value, time):
         return value.replace(tzinfo=zone)
     candidates: Iterable[datetime] = (value.replace(tzinfo=zone, fold=fold) for fold in (0, 1))
-    return next(
-        (each for each in candidates if each.utcoffset() == value.utcoffset()), value.astimezone(zone)
-    )
+    fitting = next((each for each in candidates if each.utcoffset() == value.utcoffset()), None)
+    return fitting or value.astimezone(zone)
 
 
-def _build_dataclass(kind: Any, values: dict[str, Any]) -> object:
-    fields = dataclasses.fields(kind)
-    try:
-        instance = kind(
-            **{each.name: values[each.name] for each in fields if each.init and each.name in values}
-        )
-    except Exception:
-        # The constructor needs an `InitVar`, or refuses what its own `__post_init__` has produced.
-        if any(each.name not in values for each in fields):
-            raise
-        instance = object.__new__(kind)
-    # A `__post_init__` that converts a field has already done so in the original.
-    for each in fields:
-        if each.name in values:
-            object.__setattr__(instance, each.name, values[each.name])
-    return instance
-
-
-def _load_with_schema(schema: Schema, form: object, restored: object) -> Any:
-    """Loads a JSON form, but keeps the restored types in the places where the schema allows anything."""
-    loaded = schema.load(form)
-    with suppress(Exception):  # A validator may expect the JSON form.
-        typed = schema.validate(restored)
-        if to_json(schema.dump_loosely(typed)) == to_json(schema.dump_loosely(loaded)):
-            return typed
-    return loaded
+def _refuse(reason: str) -> NoReturn:
+    raise ValueError(f"The result is incomplete. {reason}")
 
 
 class _Reader:
     def __init__(
-        self, gaps: Mapping[str, list[int]], functions: Iterable[object], substitute: Substitute | None
+        self,
+        gaps: Mapping[str, list[int]],
+        functions: Iterable[object],
+        substitute: Substitute | None,
+        schema: Schema | None = None,
     ) -> None:
-        self._marks = {at: name for name, each in gaps.items() for at in accumulate(each)}
+        self._marks = {at: name.partition(":") for name, each in gaps.items() for at in accumulate(each)}
         self._functions = functions
         self._substitute = substitute
+        self._annotation = schema.annotation if schema else None
         self._placeholders: list[object] = []
+        self._found: dict[tuple[str, str], Any] = {}
         self._position = 0
+        self._model_depth = 0
+        # Counts the parts that may differ from their originals.
+        self._losses = 0
+        # The keys with such parts in the object that was restored last.
+        self._inexact_keys: list[str | None] = []
 
     @cached_property
     def _classes(self) -> Classes:
-        return list_return_classes(self._functions)
+        return list_return_classes(self._functions, self._annotation)
 
     def restore(self, form: Any) -> Any:
-        mark = self._marks.get(self._position)
+        notes = []
+        while (mark := self._marks.get(self._position)) and mark[0] in _NOTES:
+            notes.append((mark[0], mark[2]))
+            self._position += 1
         self._position += 1
-        if mark is None:
-            return self._restore_parts(form)
-        name, _, detail = mark.partition(":")
+        count, losses = len(self._placeholders), self._losses
+        name, _, detail = mark or ("", "", "")
         if name == "key":
             return self.restore(json.loads(form))
-        count = len(self._placeholders)
+        self._model_depth += name == "model"
         value = self.restore(form) if name in ("enum", "mixed-enum", "model") else self._restore_parts(form)
-        # Hashing a placeholder would count as its use.
-        if len(self._placeholders) > count and name in ("set", "frozenset", "dict"):
-            return self._placeholders[-1]
-        try:
-            return self._build(name, detail, form, value)
-        except Exception as error:
-            kind = detail.rpartition(".")[2] if name in _IS_OF_KIND else name
-            reason = f"Its {kind} cannot be restored ({type(error).__name__}: {error})."
-            if self._substitute is None:
-                raise ValueError(f"The result is invalid. {reason}") from error
-            return self._replace(f"{reason} A return annotation must name each class in it.")
+        self._model_depth -= name == "model"
+        if mark:
+            is_whole = len(self._placeholders) == count
+            # Hashing a placeholder would count as its use.
+            if not is_whole and name in ("set", "frozenset", "dict"):
+                return self._placeholders[-1]
+            if name in ("model", "dataclass"):
+                return self._build_instance(name, detail, form, value, notes, losses, is_whole)
+            try:
+                value = self._build(name, detail, value)
+            except Exception as error:
+                return self._give_up(name, detail, error)
+        self._losses += ("inexact", "") in notes
+        return value
 
     def _restore_parts(self, form: Any) -> Any:
         if isinstance(form, list):
             return [self.restore(each) for each in form]
         if not isinstance(form, dict):
             return form
-        restored, is_complete = {}, True
+        restored, is_complete, inexact = {}, True, []
         for text, each in form.items():
-            count = len(self._placeholders)
+            count, losses = len(self._placeholders), self._losses
             key = self.restore(text)
             is_complete &= len(self._placeholders) == count
             restored[key if is_complete else text] = self.restore(each)
+            # Validation must not replace a placeholder.
+            if self._losses > losses and len(self._placeholders) == count:
+                inexact.append(text)
+        self._inexact_keys = inexact
         return restored if is_complete else self._placeholders[-1]
+
+    def _build_instance(
+        self,
+        name: str,
+        path: str,
+        form: object,
+        value: Any,
+        notes: list[tuple[str, str]],
+        losses: int,
+        is_whole: bool,
+    ) -> object:
+        """Returns the instance, or its dictionary if the class is unknown or no longer fits the value."""
+        instance: Any = None
+        # Pydantic converts the fields of a dictionary, but accepts an instance of a dataclass as it is.
+        needs_validation = self._annotation is not None or (self._model_depth and self._losses > losses)
+        if not (name == "dataclass" and needs_validation) and (kind := self._find_class(name, path)):
+            inexact: list[str | None] = [None] if self._losses > losses else []
+            if inexact and type(value) is dict and self._inexact_keys:
+                inexact = self._inexact_keys
+            with suppress(Exception):
+                if name == "dataclass":
+                    instance = build_dataclass(kind, value)
+                else:
+                    instance = build_model(kind, form, value, inexact, is_whole)
+        if instance is None:
+            self._losses += 1
+            return value
+        for note, field in notes:
+            if note == "unset":
+                getattr(instance, "model_fields_set", set()).discard(field)
+            elif note == "attribute" and hasattr(instance, "__dict__"):
+                reason = (
+                    f"The attribute {kind.__name__}.{field} was not stored, because it is not a field. "
+                    "Declare it with field(init=False), or make it a property."
+                )
+                placeholder = (
+                    self._substitute(reason) if self._substitute else Missing(partial(_refuse, reason))
+                )
+                vars(instance)[field] = placeholder
+        return instance
+
+    def _give_up(self, name: str, detail: str, error: Exception) -> object:
+        kind = detail.rpartition(".")[2] if name in _IS_OF_KIND else name
+        reason = f"Its {kind} cannot be restored ({type(error).__name__}: {error})."
+        if name in ("set", "frozenset", "dict"):
+            reason += " A return annotation must name each class in it."
+        if self._substitute is None:
+            raise ValueError(f"The result is invalid. {reason}") from error
+        return self._replace(reason)
 
     def _replace(self, reason: str) -> object:
         assert self._substitute is not None
         self._placeholders.append(self._substitute(reason))
         return self._placeholders[-1]
 
-    def _build(self, name: str, detail: str, form: object, value: Any) -> object:
+    def _build(self, name: str, detail: str, value: Any) -> object:
         if name in _IS_OF_KIND and (kind := self._find_class(name, detail)):
-            if name == "model":
-                return _load_with_schema(get_schema(kind), form, value)
-            if name == "dataclass":
-                return _build_dataclass(kind, value)
             return kind(*value) if name == "namedtuple" else _find_member(kind, value)
         if name == "enum" and self._substitute:
             # Unlike that of a `StrEnum` or an `IntEnum`, the value of this member would not equal the member.
@@ -162,12 +207,18 @@ class _Reader:
             return self._replace(
                 f"It has a member of {enum}. Import that enum, or name it in the return annotation."
             )
+        self._losses += name in _IS_OF_KIND
         if name not in _BUILDERS:
             return value
         built = _BUILDERS[name](value)
         return _add_zone(built, detail) if detail and name in ("datetime", "time") else built
 
     def _find_class(self, name: str, path: str) -> Any:
+        if (name, path) not in self._found:
+            self._found[name, path] = self._search_class(name, path)
+        return self._found[name, path]
+
+    def _search_class(self, name: str, path: str) -> Any:
         fitting = [each for each in self._classes if _IS_OF_KIND[name](each)]
         exact = [each for each in fitting if name_class(each) == path]
         # A deploy can move a class, and a script calls its own module `__main__`.
@@ -209,10 +260,10 @@ def read_result(
     if schema is None or schema.is_empty:
         return _Reader(gaps, functions, substitute).restore(form)
     try:
-        restored = _Reader(gaps, functions, None).restore(form)
+        restored = _Reader(gaps, functions, None, schema).restore(form)
     except ValueError:
         return schema.load(form)
     # The JSON of bytes, a duration or a list of pairs means something else to Pydantic.
     if gaps.keys() & {"bytes", "bytearray", "timedelta", "dict"}:
         return schema.validate(restored)
-    return _load_with_schema(schema, form, restored)
+    return load_with_schema(schema, form, restored)

@@ -2,18 +2,25 @@
 
 The keys and values of the JSON are numbered in the order of the text. For each type, `resultTypes.python`
 lists the gaps between its numbers, so `{"python": {"Decimal": [2, 2]}}` marks the numbers 2 and 4. An enum,
-a model or a key that is not a string takes a number of its own, before that of its JSON form.
+a model or a key that is not a string takes a number of its own, before that of its JSON form. So does each
+of these notes, which precede the value that they describe:
+
+- `unset:NAME`: The field is not in the model's `model_fields_set`.
+- `attribute:NAME`: The dataclass has an attribute that is not a field, and is therefore not stored.
+- `inexact`: The marks cannot restore this part of a class, such as a path. Only validation can.
 """
 
 import base64
 import dataclasses
 import json
+import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
+from functools import cached_property
 from typing import Any, NamedTuple
 from uuid import UUID
 
@@ -25,12 +32,28 @@ from .._common.contract import (
 )
 from .._common.json import JSON_SCALARS, Json, check_depth, is_plain
 from .._common.missing import ContainsMissing, Missing
-from .._common.models import get_field_infos, get_fields, get_output_key
+from .._common.models import get_field_infos, get_fields, get_output_key, list_missing_fields
 from .._common.schema import to_json
 from .codec import check_json_size, with_field
 
 # A request puts up to four levels around a result.
 DEPTH_MAX = JSON_DEPTH_MAX - 4
+
+# Stands for the origin of a part of a JSON form that has no counterpart in the value.
+_UNKNOWN = object()
+
+_DURATION = re.compile(r"(-?)P(?:(\d+)Y)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)(?:\.(\d{1,6}))?S)?)?")
+
+
+def _parse_duration(text: str) -> timedelta:
+    """Parses the ISO 8601 form that Pydantic writes, in which a year has 365 days."""
+    if not (match := _DURATION.fullmatch(text)):
+        raise ValueError(f"{text!r} is not a duration")
+    sign, *parts, fraction = match.groups("")
+    years, days, hours, minutes, seconds = (int(each or 0) for each in parts)
+    duration = timedelta(years * 365 + days, seconds, int(fraction.ljust(6, "0")), 0, minutes, hours)
+    return -duration if sign else duration
+
 
 # The types whose JSON form is a string, with their parsers. A `datetime` is also a `date`, so it comes first.
 TEXT_TYPES: dict[str, tuple[type, Callable[[str], Any]]] = {
@@ -40,6 +63,7 @@ TEXT_TYPES: dict[str, tuple[type, Callable[[str], Any]]] = {
     "datetime": (datetime, lambda text: datetime.fromisoformat(text.replace("Z", "+00:00"))),
     "date": (date, date.fromisoformat),
     "time": (time, lambda text: time.fromisoformat(text.replace("Z", "+00:00"))),
+    "duration": (timedelta, _parse_duration),
     "utf8": (bytes, str.encode),
 }
 
@@ -95,9 +119,31 @@ def _name_sequence(value: object) -> str | None:
 
 def _format_duration(duration: timedelta) -> str:
     """Returns the seconds as text, because a float would round the microseconds of a long duration."""
-    microseconds = duration // timedelta(microseconds=1)
+    # A subclass can override the operators, and can hold nanoseconds or calendar months.
+    microseconds = timedelta.__floordiv__(duration, timedelta(microseconds=1))
+    has_months = getattr(duration, "years", 0) or getattr(duration, "months", 0)
+    # The months of an interval only describe the time since its start.
+    if (has_months and not hasattr(duration, "start")) or getattr(duration, "nanoseconds", 0):
+        raise ValueError(f"A timedelta cannot hold the months or nanoseconds of a {type(duration).__name__}.")
     seconds, fraction = divmod(abs(microseconds), 1_000_000)
     return f"{'-' if microseconds < 0 else ''}{seconds}.{fraction:06}"
+
+
+def _list_attributes(instance: object) -> list[str]:
+    """Returns the attributes of a dataclass that are not fields, and that do not come back by themselves."""
+    known = {*(get_fields(instance) or ()), "__orig_class__", "_sa_instance_state"}
+    return [
+        name
+        for name in getattr(instance, "__dict__", ())
+        if name not in known and not isinstance(getattr(type(instance), name, None), cached_property)
+    ]
+
+
+def _is_form_of(value: object, form: object) -> bool:
+    try:
+        return bool(json.loads(to_json(value)) == form)
+    except (TypeError, ValueError):
+        return isinstance(value, timedelta | bytes) and _name_text_type(value, form) is not None
 
 
 class _Writer:
@@ -107,6 +153,7 @@ class _Writer:
         self.is_required = False
         self._position = 0
         self._latest: dict[str, int] = {}
+        self._class_depth = 0
 
     def convert(self, value: Any) -> object:
         """Returns the JSON form of a value."""
@@ -134,41 +181,110 @@ class _Writer:
         if isinstance(value, timedelta):
             self._require("timedelta")
             return _format_duration(value)
-        if get_field_infos(value) is not None:
-            self._take(f"model:{name_class(kind)}")
-        elif dataclasses.is_dataclass(kind) and not hasattr(value, "model_dump"):
+        if (
+            dataclasses.is_dataclass(kind)
+            and get_field_infos(value) is None
+            and not hasattr(value, "model_dump")
+        ):
+            self._note_attributes(value)
             return self._convert_object(get_fields(value) or {}, f"dataclass:{name_class(kind)}")
         form = json.loads(to_json(value))
         self.follow(value, form)
         return form
 
     def follow(self, value: Any, form: object) -> None:
-        """Marks the standard types in a JSON form that other code has made of `value`."""
-        if type(value) is Missing:
+        """Marks the types in a JSON form that other code has made of `value`."""
+        kind = type(value)
+        if kind is Missing:
             raise ContainsMissing(value)
-        if getattr(value, "__pydantic_root_model__", False):
-            value = value.root
-        if isinstance(form, dict):
+        if kind in JSON_SCALARS and kind is type(form):
+            self._note_inexact(value != form)
             self._take(None)
-            parts = {get_output_key(value, name): each for name, each in (get_fields(value) or {}).items()}
-            keys = {_to_key(key): key for key in value} if isinstance(value, Mapping) else {}
-            for text, each in form.items():
-                key = keys.get(text, text)
-                if not isinstance(key, str) and _is_json_key(key):
-                    self._take("key")
-                self._take(_name_text_type(key, text))
-                self.follow(value[key] if text in keys else parts.get(text), each)
+        elif isinstance(value, Enum) and type(form) in JSON_SCALARS and value == form:
+            self._take(f"mixed-enum:{name_class(kind)}")
+            self._take(None)
+        elif isinstance(value, Enum) and _is_form_of(value.value, form):
+            self._take(f"enum:{name_class(kind)}")
+            self.follow(value.value, form)
+        elif get_field_infos(value) is not None:
+            self._follow_model(value, form)
+        elif isinstance(form, dict):
+            fields = get_fields(value)
+            if fields is not None and fields.keys() == form.keys():
+                self._note_attributes(value)
+                self._class_depth += 1
+                self._follow_object(fields, form, f"dataclass:{name_class(kind)}")
+                self._class_depth -= 1
+            else:
+                items = value if isinstance(value, Mapping) else fields or {}
+                self._note_inexact(kind is not dict or len(items) != len(form))
+                self._follow_object(items, form, None)
         elif isinstance(form, list):
-            is_parallel = isinstance(value, list | tuple | set | frozenset) and len(value) == len(form)
-            is_flat = is_parallel and not any(isinstance(each, list | dict) for each in form)
-            is_set = type(value) in (set, frozenset) and is_flat
-            self._take(type(value).__name__ if is_set else _name_sequence(value))
-            for part, each in zip(value if is_parallel else [None] * len(form), form, strict=True):
-                self.follow(part, each)
+            self._follow_list(value, form)
+        elif kind is timedelta and isinstance(form, float) and value.total_seconds() == form:
+            self._take("seconds")
         else:
-            if isinstance(value, Enum) and value == form:
-                self._take(f"mixed-enum:{name_class(type(value))}")
-            self._take(None if type(value) in JSON_SCALARS else _name_text_type(value, form))
+            name = _name_text_type(value, form)
+            self._note_inexact(name is None or kind is not TEXT_TYPES[name.partition(":")[0]][0])
+            self._take(name)
+
+    def _follow_model(self, model: Any, form: object) -> None:
+        fields = get_fields(model) or {}
+        # Validation would invent defaults for the fields that have no value, so such a model is not marked.
+        if not list_missing_fields(model):
+            if dataclasses.is_dataclass(model):
+                self._note_attributes(model)
+            else:
+                for name in fields:
+                    if name not in model.model_fields_set:
+                        self._take(f"unset:{name}")
+            self._take(f"model:{name_class(type(model))}")
+        self._class_depth += 1
+        if getattr(model, "__pydantic_root_model__", False):
+            self.follow(model.root, form)
+        elif isinstance(form, dict):
+            items = {get_output_key(model, name): each for name, each in fields.items()}
+            self._note_inexact(not items.keys() <= form.keys())
+            self._follow_object(items, form, None)
+        else:
+            self.follow(_UNKNOWN, form)
+        self._class_depth -= 1
+
+    def _follow_object(self, items: Mapping[Any, Any], form: Json, name: str | None) -> None:
+        self._take(name)
+        keys = {_to_key(key): key for key in items}
+        for text, each in form.items():
+            key = keys.get(text, text)
+            plain = _unwrap_key(key)
+            if not isinstance(plain, str) and _is_json_key(plain):
+                self._take("key")
+                self.follow(key, json.loads(text))
+            else:
+                self.follow(key, text)
+            self.follow(items[key] if text in keys else _UNKNOWN, each)
+
+    def _follow_list(self, value: Any, form: list[object]) -> None:
+        kind = type(value)
+        is_parallel = isinstance(value, list | tuple | set | frozenset | bytearray) and len(value) == len(
+            form
+        )
+        name = _name_sequence(value)
+        if is_parallel and kind is bytearray:
+            name = "octets"
+        elif is_parallel and kind in (set, frozenset) and not any(isinstance(x, list | dict) for x in form):
+            name = kind.__name__
+        self._note_inexact(not is_parallel or (name is None and kind is not list))
+        self._take(name)
+        for part, each in zip(value if is_parallel else [_UNKNOWN] * len(form), form, strict=True):
+            self.follow(part, each)
+
+    def _note_attributes(self, instance: object) -> None:
+        for name in _list_attributes(instance):
+            self._take(f"attribute:{name}")
+
+    def _note_inexact(self, is_inexact: bool) -> None:
+        if is_inexact and self._class_depth:
+            self._take("inexact")
 
     def _convert_dict(self, value: dict[Any, Any]) -> object:
         if all(type(key) is str for key in value):
@@ -205,8 +321,16 @@ def _is_json_key(key: object) -> bool:
     return type(key) is not Missing and (key is None or isinstance(key, str | int | float))
 
 
+def _unwrap_key(key: Any) -> object:
+    is_plain_enum = isinstance(key, Enum) and not _is_json_key(key)
+    return key.value if is_plain_enum and _is_json_key(key.value) else key
+
+
 def _to_key(key: object) -> object:
     """Returns the text that a dictionary key has in JSON, or the key itself if it has none."""
+    key = _unwrap_key(key)
+    if isinstance(key, bytes):
+        return key.decode(errors="replace")
     if isinstance(key, str):
         return key
     if _is_json_key(key):
