@@ -3,21 +3,23 @@
 import enum
 import json
 import sys
+import traceback
 import uuid
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from functools import partial
-from typing import Any, NamedTuple
+from pathlib import Path
+from typing import Any, Literal, NamedTuple
 from zoneinfo import ZoneInfo
 
 import pytest
 from cluster import TIMEOUT
-from pydantic import BaseModel
+from pydantic import BaseModel, ConfigDict, Field, SecretStr, field_serializer, field_validator
 
 import rrmq
-from rrmq._common.schema import to_json
+from rrmq._common.schema import Schema, to_json
 from rrmq._messages.result_reader import read_result
 from rrmq._messages.result_writer import encode_result
 from rrmq.testing import eager, run_handler
@@ -113,13 +115,154 @@ def test_a_class_without_an_annotation_keeps_its_standard_types() -> None:
     assert outcome.result == repr([{"price": PRICE, "extras": {}}, (PRICE,), {"amount": 100}, Level.LOW])
 
 
+class Risk(enum.Enum):
+    HIGH = "high"
+
+
+class Patch(BaseModel):
+    name: str | None = None
+    email: str | None = Field(default=None, alias="eMail")
+
+
+@dataclass
+class Upload:
+    path: Path
+
+
+class Form(BaseModel):
+    patches: list[Patch]
+    upload: Upload
+    secret: SecretStr
+    extras: dict[Any, Any] = {}
+
+
+class Choice(BaseModel):
+    reason: Literal["stop"]
+
+
+class Completion(BaseModel):
+    model_config = ConfigDict(extra="allow")
+    choices: list[Choice]
+    price: Decimal
+
+
+class Money(BaseModel):
+    amount: int
+
+
+class Bill(BaseModel):
+    total: Money
+
+    @field_serializer("total")
+    def _write(self, total: Money) -> object:
+        return {"amount": total.amount * 100}
+
+    @field_validator("total", mode="before")
+    @classmethod
+    def _read(cls, total: Any) -> object:
+        return {"amount": total["amount"] // 100} if isinstance(total, dict) else total
+
+
+DURATIONS = [
+    timedelta(hours=1),
+    timedelta(days=400, microseconds=50),
+    timedelta(microseconds=-5),
+    timedelta(),
+]
+EXTRAS = {"all": [Risk.HIGH, Plan.PAID, *DURATIONS], Risk.HIGH: 1, Level.LOW: 2}
+FORM = Form(patches=[Patch(name="a"), Patch(eMail=None)], upload=Upload(Path("a")), secret=SecretStr("a"))
+MODELS = [
+    Patch(name="Ann"),
+    FORM,
+    FORM.model_copy(update={"extras": EXTRAS}),
+    Completion.model_construct(choices=[Choice.model_construct(reason=None)], price=PRICE, tier="other"),
+    Bill(total=Money(amount=2)),
+]
+
+
+@pytest.mark.parametrize("model", MODELS, ids=lambda each: type(each).__name__)
+def test_a_model_keeps_its_values_and_its_set_fields(model: BaseModel) -> None:
+    def load() -> Patch | Form | Completion | Bill:
+        return model  # type: ignore[return-value]
+
+    def describe(each: BaseModel) -> str:
+        return repr([each, each.model_dump(exclude_unset=True, warnings=False)])
+
+    assert run_handler(lambda job: describe(job.step("a", load)), resume=True).result == describe(model)
+    assert describe(read_result(encode_result(model).to_response(), None, [load])) == describe(model)
+
+
+def test_a_schema_keeps_the_set_fields_and_converts_the_fields_of_a_dataclass() -> None:
+    for value in (Patch(name="Ann"), FORM, Upload(Path("a"))):
+        schema = Schema(type(value))
+        restored = read_result(encode_result(value, schema.dump(value)).to_response(), schema)
+        assert restored == value
+        assert getattr(restored, "model_fields_set", None) == getattr(value, "model_fields_set", None)
+
+
+def test_a_model_without_an_annotation_keeps_its_enums_and_durations() -> None:
+    line = Line(price=PRICE, extras={"a": EXTRAS})
+    outcome = run_handler(lambda job: repr(job.step("a", lambda: line)["extras"]))
+    assert outcome.result == repr({"a": EXTRAS})
+
+
+@pytest.mark.parametrize("name", ["model", "dataclass"])
+def test_a_class_that_no_longer_fits_becomes_a_dictionary(name: str) -> None:
+    def load() -> Money | Cents:
+        raise NotImplementedError
+
+    types = {"python": {f"{name}:old.{'Money' if name == 'model' else 'Cents'}": [0]}}
+    assert read_result({"result": {"sum": 1}, "resultTypes": types}, None, [load]) == {"sum": 1}
+
+
+@dataclass
+class Invite:
+    email: str
+    code: str = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.code = self.token = uuid.uuid4().hex
+
+
+def test_a_dataclass_invents_no_attribute() -> None:
+    invite = Invite("a")
+
+    def load() -> Invite:
+        return invite
+
+    def handle(job: rrmq.Job) -> object:
+        return str(getattr(job.step("a", load), job.body))
+
+    assert run_handler(handle, "code", resume=True).result == invite.code
+    assert "Invite.token was not stored" in str(run_handler(handle, "token").reason)
+    with pytest.raises(ValueError, match=r"field\(init=False\)"):
+        str(read_result(encode_result(invite).to_response(), None, [load]).token)
+
+
+class Span(timedelta):
+    """Divides only by its own kind, and can have months, as the durations of Pendulum do."""
+
+    months = 0
+
+    def __floordiv__(self, other: Any) -> Any:
+        return other.months
+
+
+def test_a_subclass_of_timedelta_is_stored_unless_it_has_months() -> None:
+    span = Span(days=30)
+    assert read_result(encode_result(span).to_response()) == timedelta(days=30)
+    span.months = 1
+    with pytest.raises(ValueError, match="cannot hold the months"):
+        encode_result(span)
+
+
 def test_an_enum_needs_no_annotation() -> None:
     outcome = run_handler(lambda job: job.step("a", lambda: [Plan.PAID])[0] is Plan.PAID, resume=True)
     assert outcome.result is True
 
 
 def test_an_ambiguous_enum_stops_only_a_handler_that_uses_it() -> None:
-    kinds = [enum.Enum("Twin", "PAID") for _ in range(2)]
+    kinds: list[Any] = [enum.Enum("Twin", "PAID") for _ in range(2)]
 
     def handle(job: rrmq.Job) -> object:
         return job.step("a", lambda: {"id": 1, "plan": kinds[0].PAID})[job.body] == 1
@@ -136,6 +279,7 @@ def test_a_result_cannot_import_a_module(name: str) -> None:
 
 
 USES: list[Any] = [bool, str, len, iter, hash, lambda x: x.ok, lambda x: x == 1, lambda x: 1 + x, json.dumps]
+USES += [lambda x: f"{x=}", lambda x: str({"a": x}), lambda x: repr(x)]
 
 
 @pytest.mark.parametrize("use", USES)
@@ -150,6 +294,17 @@ def test_any_use_of_a_missing_value_makes_a_dead_letter(use: Callable[[Any], obj
     outcome = run_handler(handle)
     assert (outcome.state, outcome.steps["charge"].phase) == ("dead", "completed")
     assert "Stop using or returning the value" in str(outcome.reason)
+
+
+def test_a_tool_that_prints_local_variables_does_not_use_a_missing_value() -> None:
+    def handle(job: rrmq.Job) -> object:
+        upload = Upload(job.step("charge", lambda: Path("a")))
+        [frame] = traceback.StackSummary.extract(
+            traceback.walk_stack(sys._getframe()), limit=1, capture_locals=True
+        )
+        return upload and (frame.locals or {})["upload"]
+
+    assert run_handler(handle).result == "Upload(path=<the missing result of a step>)"
 
 
 def test_a_step_completes_without_a_result_that_exceeds_the_total(monkeypatch: pytest.MonkeyPatch) -> None:
