@@ -357,6 +357,17 @@ def test_a_child_returns_its_types_on_both_backends_while_django_reports_json(ap
     assert app.tasks.quote.enqueue().return_value == expected
 
 
+def test_a_durable_task_can_return_the_value_of_a_step_on_both_backends(app: App) -> None:
+    form = {"sum": "10", "unit": "EUR"}
+    types = "[{'sum': Decimal('10'), 'unit': b'EUR'}, {b'k': bytearray(b'a'), <HTTPStatus.OK: 200>: 1}]"
+    app.start()
+    assert reach(app.tasks.sum_prices.enqueue()).return_value == form
+    assert reach(app.tasks.report_prices.enqueue()).return_value == types
+    app.configure(path=IMMEDIATE)
+    assert app.tasks.sum_prices.enqueue().return_value == form
+    assert app.tasks.report_prices.enqueue().return_value == types
+
+
 @pytest.mark.parametrize("name", ["ship", "ship_async"])
 @pytest.mark.parametrize(("answer", "attempts"), [("raise", 1), ("retry", 2)])
 def test_the_final_error_of_a_step_finishes_its_task_once(

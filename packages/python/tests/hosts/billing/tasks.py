@@ -5,6 +5,7 @@ import os
 import threading
 from collections import Counter
 from decimal import Decimal
+from http import HTTPStatus
 from typing import Any
 
 from asgiref.sync import sync_to_async
@@ -240,6 +241,23 @@ async def invert_all_async(context: Any) -> object:
 @task
 def read_discounts() -> dict[int, tuple[int, bytes]]:
     return {7: (300, b"a")}
+
+
+@task
+def read_keys() -> object:
+    return {b"k": bytearray(b"a"), HTTPStatus.OK: 1}
+
+
+@task(takes_context=True)
+@durable
+def sum_prices(context: Any) -> object:
+    return {**context.job.step("sum", lambda: {"sum": Decimal("10")}), "unit": b"EUR"}
+
+
+@task(takes_context=True)
+@durable
+def report_prices(context: Any) -> str:
+    return repr([context.job.call("sum", sum_prices), context.job.call("keys", read_keys)])
 
 
 @task

@@ -2,6 +2,8 @@
 
 import json
 from bisect import bisect_right
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
 from typing import Any
@@ -10,7 +12,9 @@ from django.utils.json import normalize_json
 
 from ..._common.durations import parse_timestamp
 from ..._common.json import Json
+from ..._common.schema import to_json
 from ..._messages.codec import Message
+from ..._messages.result_writer import encode_result
 from ..._tasks.calls import parse_body
 from ..._tasks.options import resolve_options
 from ._options import to_declaration
@@ -28,14 +32,33 @@ def round_trip(value: object) -> Any:
         raise TypeError(f"A task's argument or return value is not JSON serializable. {error}") from None
 
 
-def to_json_form(value: object, *, is_child: bool) -> object:
-    """Returns the `form` for `encode_result`. Only a child or a flow step may return what Django refuses."""
+def _convert_refused(value: object) -> object:
+    """Replaces the parts of a value that Django refuses with the JSON form that they have in a step."""
+    if isinstance(value, Mapping):
+        return {key: _convert_refused(each) for key, each in value.items()}
+    if isinstance(value, str | bytes):
+        return value
+    return list(map(_convert_refused, value)) if isinstance(value, Sequence) else json.loads(to_json(value))
+
+
+def to_json_form(value: object, *, is_lenient: bool) -> object:
+    """Returns the `form` for `encode_result`. With `is_lenient`, it also takes what only a step can store."""
     try:
         return round_trip(value)
     except (TypeError, ValueError):
-        if not is_child:
+        if not is_lenient:
             raise
+    with suppress(TypeError, ValueError):
+        return round_trip(_convert_refused(value))
     return ...
+
+
+def to_storable(value: object) -> object:
+    """Returns a value that Django's own backends accept."""
+    with suppress(TypeError, ValueError):
+        normalize_json(value)
+        return value
+    return json.loads(encode_result(value, to_json_form(value, is_lenient=True)).data)
 
 
 @dataclass(frozen=True)

@@ -1,12 +1,12 @@
 """Lets `job.call` and `job.call_many` take a Django task, on this backend and on those for tests."""
 
-import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import copy
 from functools import wraps
 from inspect import iscoroutinefunction
 from typing import Any
+from weakref import WeakSet
 
 from django.tasks import Task
 from django.tasks.backends.immediate import ImmediateBackend
@@ -16,17 +16,19 @@ from ..._common.call_shapes import check_options, read_signature
 from ..._consuming.job import BaseJob
 from ..._errors import Reject
 from ..._messages.codec import ChildOptions, Message
-from ..._messages.result_writer import encode_result
 from ..._publishing.task_ref import ChildTask, merge_overrides, task_adapters
 from ..._tasks.calls import check_arguments
 from ._backend import Backend
-from ._calls import Call, parse_call, round_trip, to_json_form
+from ._calls import Call, parse_call, round_trip, to_storable
 from ._options import to_declaration
 from ._registry import AnyTask, find_task
 from ._results import SUCCESSFUL, AnyResult
 
 # Stands for the topic of a task that has another backend. Only `durable` can run such a child.
 OTHER_BACKEND_TOPIC = "another-django-backend"
+
+# The functions that `_keeping_value` has put around tasks.
+_keepers: WeakSet[object] = WeakSet()
 
 
 class _DjangoChild(ChildTask):
@@ -79,7 +81,7 @@ def _keeping_value(task: AnyTask, values: list[object]) -> Iterator[AnyTask]:
 
     def keep(value: object) -> object:
         values.append(value)
-        return json.loads(encode_result(value, to_json_form(value, is_child=True)).data)
+        return to_storable(value)
 
     @wraps(task.func)
     def call(*args: Any, **kwargs: Any) -> object:
@@ -89,13 +91,19 @@ def _keeping_value(task: AnyTask, values: list[object]) -> Iterator[AnyTask]:
     async def call_async(*args: Any, **kwargs: Any) -> object:
         return keep(await task.func(*args, **kwargs))
 
-    twin = copy(task)
-    object.__setattr__(twin, "func", call_async if iscoroutinefunction(task.func) else call)
+    twin, keeper = copy(task), call_async if iscoroutinefunction(task.func) else call
+    _keepers.add(keeper)
+    object.__setattr__(twin, "func", keeper)
     try:
         yield twin
     finally:
         # The backend's result refers to the copy, which must equal the task again.
         object.__setattr__(twin, "func", task.func)
+
+
+def is_child(result: AnyResult) -> bool:
+    """Returns whether a parent waits for the value of a task that runs on another backend."""
+    return getattr(getattr(result, "task", None), "func", None) in _keepers
 
 
 def _check_success(result: AnyResult) -> None:
