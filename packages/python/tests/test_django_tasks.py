@@ -427,7 +427,7 @@ def test_a_message_runs_only_a_declared_task(app: App) -> None:
         with pytest.raises(TaskResultDoesNotExist):
             app.backend.get_result(read_result_id(receipt.id, None, {}))
     assert app.tasks.calls == [] and "colorsys" not in sys.modules
-    assert topic.publish_and_wait(name="billing.tasks.echo", timeout=TIMEOUT) == [[], {}]
+    assert topic.publish_and_wait(name="billing.tasks.echo", timeout=TIMEOUT) == [(), {}]
     assert reach(app.tasks.declared_elsewhere.using(backend="default").enqueue()).return_value == "found"
 
 
