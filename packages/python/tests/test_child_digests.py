@@ -63,7 +63,7 @@ def test_a_set_gets_its_results_in_the_order_of_the_current_run() -> None:
 @pytest.mark.parametrize("key", ["tags", "userTags"])
 def test_the_order_of_a_set_inside_a_model_does_not_matter(key: str) -> None:
     class Tagged(BaseModel):
-        tags: set[int] = Field(alias=key)
+        tags: set[int] = Field(alias=key)  # type: ignore[literal-required]
 
     first, later = Tagged.model_validate({key: [0, 8]}), Tagged.model_validate({key: [8, 0]})
     assert first.model_dump_json() != later.model_dump_json()
