@@ -23,9 +23,12 @@ export type AnswerVerdict =
 export interface FlowAnswers {
   /** Changes whenever the other fields can. */
   readonly version: string;
+  /** The answered calls and their siblings. */
   readonly positions: ReadonlySet<number>;
-  /** Whether one of those failures has escaped from the handler, and its child is still dead. */
+  /** Whether an answered failure has escaped from the handler, and its child is still dead. */
   readonly hasEscaped: boolean;
+  /** Whether a redrive of the job would repeat a child of one of the `positions`. */
+  readonly takesAlong: boolean;
 }
 
 /** Lets the children of a job share one read of its steps. The key is the job's flow. */

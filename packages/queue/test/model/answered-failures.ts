@@ -40,6 +40,28 @@ function isAnswered(step: ModelStep): boolean {
   return hasContinued || hasCompleted || passedTo.some(isAnswered);
 }
 
+/** Returns whether a call was made before the handler received a failure that it has answered. */
+function isSibling({ durable: call, flow }: ModelStep): boolean {
+  const calls =
+    flow.job?.calls.filter(({ durable }) => durable.recordedIn === call?.recordedIn) ?? [];
+  const enclosing = new Set([call]);
+  for (const inner of enclosing)
+    for (const { name, durable } of calls)
+      if (durable.kind === 'run' && name === inner?.within) enclosing.add(durable);
+  return calls.some((other) => {
+    const { kind, phase, order, answered } = other.durable;
+    const isFailure = phase === 'caught' || isDeadChild(other) || (phase === 'failed' && answered);
+    return (
+      ['call', 'calls'].includes(kind) &&
+      isFailure === true &&
+      isAnswered(other) &&
+      [...enclosing].every((each) => order > (each?.after ?? 0))
+    );
+  });
+}
+
+const isCovered = (step: ModelStep): boolean => isAnswered(step) || isSibling(step);
+
 const hasDiedOfAnswered = ({ steps }: ModelFlow): boolean =>
   steps.filter(isDeadChild).some(isAnswered);
 
@@ -47,7 +69,7 @@ function hasAnsweringAncestor(state: ReferenceState, held: ModelMessage): boolea
   const call = callOf(state, held);
   const [parent] = call?.flow.steps ?? [];
   if (call === undefined || parent === undefined) return false;
-  if (isAnswered(call)) return true;
+  if (isCovered(call)) return true;
   if (parent.status !== 'dead') return false;
   return hasDiedOfAnswered(call.flow) || hasAnsweringAncestor(state, parent.held);
 }
@@ -57,7 +79,7 @@ function repeatsAnswered(state: ReferenceState, held: ModelMessage): boolean {
   if (flow === undefined) return false;
   const children = flow.steps.filter(isDeadChild).flatMap((step) => step.call?.children ?? step);
   return (
-    hasDiedOfAnswered(flow) ||
+    flow.steps.filter(isDeadChild).some(isCovered) ||
     children.some(
       (child) =>
         child.status === 'dead' &&

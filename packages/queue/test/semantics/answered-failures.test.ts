@@ -74,6 +74,59 @@ describeRules('a redrive that skips answered failures', (start) => {
     expect(redrive(t, 'u')).toBe(2);
   });
 
+  it.each([
+    ['ack', 'before'],
+    ['ack', 'after'],
+    ['reject', 'before'],
+    ['reject', 'after'],
+  ] as const)('skips a sibling if the parent ends with %s %s its death', async (action, when) => {
+    const t = await withDeadChild([call('other'), CAUGHT, REFUND]);
+    if (when === 'before') end(t, action);
+    settleChild(t, 'reject');
+    if (when === 'after') end(t, action);
+    expect([redrive(t, 't'), redrive(t, 'u')]).toEqual([action === 'ack' ? 0 : 1, 2]);
+  });
+
+  it('skips a sibling while the parent is running, and after the first child is purged', async () => {
+    const t = await withDeadChild([call('other'), CAUGHT, REFUND]);
+    t.run({ kind: 'purge', topic: 'u', state: 'dead' });
+    settleChild(t, 'reject');
+    expect(redrive(t, 'u')).toBe(1);
+  });
+
+  it('repeats a child that is part of the answer, but not the sibling', async () => {
+    const t = await withDeadChild([call('other'), CAUGHT, { ...call('refund'), after: 1 }]);
+    settleChild(t, 'reject');
+    settleChild(t, 'reject');
+    end(t, 'reject');
+    expect([redrive(t, 't'), redrive(t, 'u')]).toEqual([1, 2]);
+  });
+
+  it.each([
+    ['before', 0, 2],
+    ['after', 1, 1],
+  ])(
+    'places a nested call with its function, which began %s the failure',
+    async (_, after, dead) => {
+      const t = await withDeadChild([CAUGHT, { ...call('other'), within: 'inner' }]);
+      settleChild(t, 'reject');
+      t.record('job', [{ ...failed('run', 'inner', false), within: 'outer' }]);
+      t.record('job', [{ ...failed('run', 'outer', false), ...(after > 0 && { after }) }]);
+      end(t, 'reject');
+      expect(redrive(t, 'u')).toBe(dead);
+    },
+  );
+
+  it('repeats a child that outlives a parent whose other child has completed', async () => {
+    const t = await leased();
+    t.record('job', [call('ship'), call('other')]);
+    settleChild(t, 'ack');
+    t.record('job', [{ ...step('mail'), after: 1 }]);
+    end(t, 'ack');
+    settleChild(t, 'reject');
+    expect(redrive(t, 'u')).toBe(0);
+  });
+
   it('skips the children whose outcomes are settled, until the handler throws', async () => {
     const t = await leased();
     t.record('job', [

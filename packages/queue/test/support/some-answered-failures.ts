@@ -50,13 +50,38 @@ function someRun([topic = '', ...below]: readonly string[]): fc.Arbitrary<Act[]>
     ]);
 }
 
+/** Runs a job with two children, of which the second dies after the job has reacted to the first. */
+const someSiblings: fc.Arbitrary<Act[]> = fc
+  .tuple(someReactions, fc.constantFrom(0, 0, 1), fc.constantFrom('reject', 'ack'))
+  .map(([reactions, after, action]) => {
+    const child = { topic: 'u', message: URGENT };
+    const death = [receive('u'), settle('u', 'reject')];
+    return [
+      receive('t'),
+      {
+        kind: 'record-steps',
+        topic: 't',
+        delivery: 0,
+        steps: [{ ...CHILD, child }],
+        suspend: true,
+      },
+      ...death,
+      ADVANCE,
+      receive('t'),
+      record('t', { kind: 'call', name: 'sibling', child, ...(after > 0 && { after }) }),
+      ...reactions.map((update) => record('t', update)),
+      settle('t', action),
+      ...death,
+    ];
+  });
+
 const someRedrive: fc.Arbitrary<Act> = fc
   .tuple(fc.constantFrom('t', 'u'), fc.constantFrom({}, {}, { sequences: [1, 2, 3, 4] }))
   .map(([topic, which]) => run({ kind: 'redrive', topic, ...which, skipAnswered: true }));
 
 const someFamily = fc
   .tuple(
-    fc.oneof(someRun(['t', 'u']), someRun(['t', 'u', 'u'])),
+    fc.oneof(someRun(['t', 'u']), someRun(['t', 'u', 'u']), someSiblings),
     fc.array(someRedrive, { minLength: 1, maxLength: 3 }),
   )
   .map(([acts, redrives]) => [publish('t', URGENT), ...acts, ...redrives]);

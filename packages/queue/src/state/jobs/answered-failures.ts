@@ -71,6 +71,44 @@ function listAnswered(steps: readonly StepRow[], completedAt: number): Set<numbe
   return answered;
 }
 
+/**
+ * Returns the positions of the calls that were made before the handler received a failure that it
+ * has answered. `Promise.all` throws only its first failure, so the answer also covers the others.
+ */
+function listSiblings(steps: readonly StepRow[], answered: ReadonlySet<number>): number[] {
+  const latest = new Map<string | undefined, number>();
+  for (const [position, step] of steps.entries()) {
+    if (step.durable === undefined || !answered.has(position)) continue;
+    const { phase, order, recordedIn } = step.durable;
+    // A child that was cancelled or removed counts only if its step records an answer.
+    const isFailure =
+      phase === 'failed' ? isDeadChild(step) || isMarked(step.durable) : phase === 'caught';
+    if (isFailure) latest.set(recordedIn, Math.max(order, latest.get(recordedIn) ?? 0));
+  }
+  if (latest.size === 0) return [];
+  const earlier = new Map<string, number[]>();
+  const laterFunctions: string[] = [];
+  for (const [position, { name, durable }] of steps.entries()) {
+    if (durable === undefined || durable.phase === 'forgotten') continue;
+    const { kind, recordedIn, within, after = 0 } = durable;
+    if (after < (latest.get(recordedIn) ?? 0)) {
+      const scope = toScope(recordedIn, within);
+      const positions = earlier.get(scope) ?? [];
+      positions.push(position);
+      earlier.set(scope, positions);
+    } else if (kind === 'run') laterFunctions.push(toScope(recordedIn, name));
+  }
+  // `after` starts at 0 in each function, so the calls of a later function only seem to be earlier.
+  for (const scope of laterFunctions) {
+    for (const position of earlier.get(scope) ?? []) {
+      const { name, durable } = steps[position] ?? {};
+      if (durable?.kind === 'run') laterFunctions.push(toScope(durable.recordedIn, name));
+    }
+    earlier.delete(scope);
+  }
+  return [...earlier.values()].flat();
+}
+
 /** Examines dead letters, and counts the rows that it reads. */
 export class AnswerSearch {
   reads = 0;
@@ -103,7 +141,6 @@ export class AnswerSearch {
       if (answers.positions.has(callId.position)) return true;
       const parent = flows.step({ flow: id.flow, position: 0 });
       if (parent?.status !== 'dead' && parent?.status !== 'skipped') return false;
-      // `Promise.all` throws only its first failure, so the answer also covers the later ones.
       if (answers.hasEscaped) return true;
       const topic = topicByNumber(this.#state, parent.topicNumber);
       id = topic?.dead.find(parent.sequence)?.message.job?.step;
@@ -121,7 +158,7 @@ export class AnswerSearch {
       this.reads += 1;
       if (id.position === 0) {
         if ((flows.find(id.flow)?.job?.deadChildren ?? 0) === 0) continue;
-        if (this.#readAnswers(id.flow)?.hasEscaped === true) return { kind: 'parent' };
+        if (this.#readAnswers(id.flow)?.takesAlong === true) return { kind: 'parent' };
       }
       const step = flows.step(id);
       if (step === undefined) continue;
@@ -146,9 +183,16 @@ export class AnswerSearch {
     const steps = flows.steps(flow, row);
     this.reads += steps.length;
     const completedAt = row.job?.state === 'completed' ? steps[0]?.durable?.finishedAt : undefined;
-    const positions = listAnswered(steps, completedAt ?? 0);
-    const hasEscaped = steps.some((step, position) => isDeadChild(step) && positions.has(position));
-    const answers = { version, positions, hasEscaped };
+    const answered = listAnswered(steps, completedAt ?? 0);
+    const positions = new Set([...answered, ...listSiblings(steps, answered)]);
+    const hasDeadChild = (among: ReadonlySet<number>): boolean =>
+      steps.some((step, position) => isDeadChild(step) && among.has(position));
+    const answers = {
+      version,
+      positions,
+      hasEscaped: hasDeadChild(answered),
+      takesAlong: hasDeadChild(positions),
+    };
     this.#cache.set(flow, answers);
     return answers;
   }
