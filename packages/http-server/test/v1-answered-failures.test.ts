@@ -95,6 +95,7 @@ describe.each(ANSWERS)('a parent that %s', (_, updates, action, diedOfChild) => 
     for (const query of ['', '?dryRun=true'])
       expect(await t.send('POST', `topics/mails/dead/redrive${query}`, {})).toMatchObject({
         code: 'member-outdated',
+        detail: expect.stringContaining('with a filter'),
       });
     await t.node.group.run({ kind: 'raise-version', version: FEATURES.answeredFailures });
     expect(await redrive(t, 'topics/mails/dead/redrive', {})).toMatchObject({ answered: CHILD });
@@ -122,6 +123,26 @@ describe('a redrive', () => {
     await t.fail('mails');
     expect(await redrive(t, 'topics/mails/dead/redrive', {})).toEqual({ changed: 1 });
   });
+
+  it.each([FEATURES.answeredFailures - 1, FEATURES.answeredFailures])(
+    'skips a sibling that died after the answer, and its parent, at version %i',
+    async (version) => {
+      await using t = await JobCalls.start({}, {}, version);
+      await failChild(t, [{ ...CALL, name: 'other' }, CAUGHT, REFUND], 'reject');
+      await t.fail('mails');
+      await t.advance(10);
+      const found = [];
+      for (const topic of ['orders', 'mails'])
+        found.push(await redrive(t, `topics/${topic}/bulk`, REDRIVE));
+      expect(found).toEqual([
+        { changed: 0, answered: PARENT },
+        { changed: 0, answered: { children: 2, parents: 0 } },
+      ]);
+      await t.ok('POST', 'topics/mails/purge', { state: 'dead' });
+      await settle(t);
+      expect(await redrive(t, 'topics/orders/bulk', REDRIVE)).toEqual({ changed: 1 });
+    },
+  );
 
   it('skips a child again if it dies once more, also after its parent has left the history', async () => {
     await using t = await JobCalls.start();

@@ -9,8 +9,14 @@ export const includeAnsweredField = [
 
 export const answeredField = [
   object({
-    children: [integer, 'Number of jobs whose failure a parent or another ancestor has answered.'],
-    parents: [integer, 'Number of jobs that have died of such a child or descendant.'],
+    children: [
+      integer,
+      'Number of jobs whose failure a parent or another ancestor has answered, and their siblings.',
+    ],
+    parents: [
+      integer,
+      'Number of jobs that have died of such a child or descendant, or would redrive one.',
+    ],
   }).exactOptional(),
-  'The selected dead letters that are skipped unless the request has `includeAnswered`, if there are any.',
+  'The selected dead letters that are skipped unless the request has `includeAnswered`, if there are any. If the response has `cascadeIncomplete`, a redrive without `ids` may skip more jobs than it has counted.',
 ] as const;

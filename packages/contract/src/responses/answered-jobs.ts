@@ -3,13 +3,13 @@
 export interface AnsweredCounts {
   /** Number of jobs whose failure a parent or another ancestor has answered, as with a refund. */
   readonly children: number;
-  /** Number of jobs that have died of such a child or descendant. */
+  /** Number of jobs that have died of such a child or descendant, or would redrive one. */
   readonly parents: number;
 }
 
 /** The part of a redrive's result that counts the dead letters that need `includeAnswered`. */
 export interface Answering {
-  /** Omitted if the redrive skips no such job. */
+  /** Omitted if no such job was found. With `cascadeIncomplete`, a background redrive may skip more. */
   readonly answered?: AnsweredCounts;
 }
 
