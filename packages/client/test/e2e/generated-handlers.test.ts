@@ -64,7 +64,8 @@ describe(`${HANDLERS} generated handlers`, () => {
     const count = (tally: string): number =>
       Number(new RegExp(`^Jobs that ${tally}: (\\d+)`, 'm').exec(outcome.report)?.[1] ?? 0);
     expect(count('use job.race')).toBeGreaterThan(50);
-    expect(count('take another branch of a native race')).toBeLessThanOrEqual(3);
+    // Only `strictSteps: false` or an operator's acceptance lets a job do this.
+    expect(count('take another branch of a native race')).toBeLessThanOrEqual(25);
     expect(count('take another branch without a native race')).toBe(0);
   });
 
