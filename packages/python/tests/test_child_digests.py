@@ -76,6 +76,7 @@ def test_the_own_options_of_equal_bodies_tell_them_apart(option: str) -> None:
     first: Any = [rrmq.Message({}, **each, delay=1) for each in own]
     later: Any = [rrmq.Message({}, **each, delay=2) for each in reversed(own)]
     assert resume(first, later, lambda job: getattr(job, option)) == ["b", "a"]
+    assert resume(first, later, lambda job: getattr(job, option), identity=lambda _: 1) == ["b", "a"]
 
 
 def test_the_identity_of_a_message_is_computed_from_its_body() -> None:

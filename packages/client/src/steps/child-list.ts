@@ -75,7 +75,8 @@ export class ChildList {
       digests.push(digest);
       if (identity === undefined) continue;
       // Bodies that share an identity would match by position, and could get each other's results.
-      if ((value ?? null) === null || (identified.get(digest) ?? json) !== json)
+      const earlier = identified.get(digest);
+      if ((value ?? null) === null || (earlier && digestMessage(earlier) !== digestMessage(json)))
         throw invalidCall(
           'invalid-parameter',
           `${name} is missing or not unique. Return a value such as an ID.`,

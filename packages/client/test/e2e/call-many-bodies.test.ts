@@ -90,7 +90,9 @@ describe('a resumed job.callMany', () => {
   ])('refuses the identity %p', async (identity, text) => {
     const options = { identity: identity as () => unknown };
     await expect(
-      runTwice((job) => job.callMany('all', 'children', [1, 1, 2], options)),
+      runTwice((job) =>
+        job.callMany('all', 'children', [{ a: 1, b: 2 }, { b: 2, a: 1 }, 2], options),
+      ),
     ).rejects.toThrow(text);
   });
 });

@@ -44,11 +44,11 @@ class Matching:
     def add(self, given: object, message: bytes) -> None:
         body, options = (given.body, given.options) if isinstance(given, Message) else (given, {})
         is_task = isinstance(given, TaskCall)
+        # The options of a task follow from its arguments.
+        self._options.append({} if is_task else options)
         if self.identity is None:
             source = {"args": given.args} if isinstance(given, TaskCall) else body
             self._digests.append(digest_message(message, source, is_task=is_task))
-            # The options of a task follow from its arguments.
-            self._options.append({} if is_task else options)
             return
         value = self.identity(*given.args) if isinstance(given, TaskCall) else self.identity(body)
         if value is None:
@@ -69,7 +69,7 @@ class Matching:
         self._digests.append(digest)
 
     def finish(self) -> ChildDigests:
-        return ChildDigests(self._digests if self.identity else distinguish(self._digests, self._options))
+        return ChildDigests(distinguish(self._digests, self._options))
 
 
 class Children(NamedTuple):
