@@ -6,9 +6,11 @@ import subprocess
 import sys
 import unittest
 import uuid
+from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from datetime import datetime, timedelta, timezone
+from decimal import Decimal
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -30,9 +32,12 @@ from postgres import start_postgres
 
 import rrmq
 from rrmq._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE
+from rrmq._messages.result_reader import read_result
+from rrmq._messages.result_writer import encode_result
 from rrmq.django import get_client, publish_on_commit
 from rrmq.django._commit import _warn_once
 from rrmq.django.tasks import Backend, durable, enqueue_on_commit, enqueue_on_commit_of, options, periodic
+from rrmq.django.tasks._calls import to_json_form
 from rrmq.django.tasks._ids import read_result_id
 from rrmq.django.tasks._registry import import_tasks
 
@@ -826,3 +831,13 @@ def test_thirty_tasks_in_four_processes_hold_four_connections(app: App, cluster:
                 worker.terminate()
     assert sorted(connected) == sorted(connection for _, connection in seen) and len(connected) == 4
     assert worker.returncode == 0
+
+
+def test_the_result_of_a_child_is_restored_whole_or_refused() -> None:
+    def store(value: object) -> object:
+        return read_result(encode_result(value, to_json_form(value, is_lenient=True)).to_response())
+
+    twins = {1: Decimal(1), "1": Decimal(2)}
+    assert store([twins]) == [twins]
+    with pytest.raises(TypeError, match="deque"):
+        store(deque([Decimal(1)]))

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple
 from zoneinfo import ZoneInfo
 
+import pydantic
 import pytest
 from cluster import TIMEOUT
 from pydantic import BaseModel, ConfigDict, Field, SecretStr, field_serializer, field_validator
@@ -175,14 +176,13 @@ MODELS = [
     Patch(name="Ann"),
     FORM,
     FORM.model_copy(update={"extras": EXTRAS}),
-    Completion.model_construct(choices=[Choice.model_construct(reason=None)], price=PRICE, tier="other"),
     Bill(total=Money(amount=2)),
 ]
 
 
 @pytest.mark.parametrize("model", MODELS, ids=lambda each: type(each).__name__)
 def test_a_model_keeps_its_values_and_its_set_fields(model: BaseModel) -> None:
-    def load() -> Patch | Form | Completion | Bill:
+    def load() -> Patch | Form | Bill:
         return model  # type: ignore[return-value]
 
     def describe(each: BaseModel) -> str:
@@ -192,12 +192,39 @@ def test_a_model_keeps_its_values_and_its_set_fields(model: BaseModel) -> None:
     assert describe(read_result(encode_result(model).to_response(), None, [load])) == describe(model)
 
 
-def test_a_schema_keeps_the_set_fields_and_converts_the_fields_of_a_dataclass() -> None:
+def test_a_schema_decides_the_set_fields_and_converts_the_fields_of_a_dataclass() -> None:
     for value in (Patch(name="Ann"), FORM, Upload(Path("a"))):
         schema = Schema(type(value))
         restored = read_result(encode_result(value, schema.dump(value)).to_response(), schema)
         assert restored == value
-        assert getattr(restored, "model_fields_set", None) == getattr(value, "model_fields_set", None)
+        loaded = schema.load(schema.dump(value))
+        assert getattr(restored, "model_fields_set", None) == getattr(loaded, "model_fields_set", None)
+
+
+def read_as(kind: Any, value: object) -> Any:
+    def load() -> None: ...
+
+    load.__annotations__["return"] = kind
+    return read_result(encode_result(value).to_response(), None, [load], pytest.fail)
+
+
+def define_receipt(**kinds: Any) -> Any:
+    fields: dict[str, Any] = {name: (kind, ...) for name, kind in kinds.items()}
+    return pydantic.create_model("Receipt", **fields)
+
+
+def test_the_model_of_the_reader_decides_the_types_of_its_fields() -> None:
+    written = define_receipt(risk=str, amount=str)(risk="high", amount="10")
+    kind = define_receipt(risk=Risk, amount=Decimal)
+    for receipt in (read_as(kind, written), read_result(encode_result(written).to_response(), Schema(kind))):
+        assert (receipt.risk, receipt.amount) == (Risk.HIGH, Decimal(10))
+    assert read_as(define_receipt(risk=str, amount=Money), written) == {"risk": "high", "amount": "10"}
+
+
+def test_an_invalid_model_becomes_a_dictionary_at_every_level() -> None:
+    choices = [Choice.model_construct(reason=None), Choice(reason="stop")]
+    restored = read_as(Completion, Completion.model_construct(choices=choices, price=PRICE))
+    assert restored == {"choices": [{"reason": None}, {"reason": "stop"}], "price": PRICE}
 
 
 def test_a_model_without_an_annotation_keeps_its_enums_and_durations() -> None:
@@ -221,22 +248,36 @@ class Invite:
     code: str = field(init=False)
 
     def __post_init__(self) -> None:
-        self.code = self.token = uuid.uuid4().hex
+        self.code = uuid.uuid4().hex
+
+
+@dataclass
+class Session:
+    user: str
+
+    def __post_init__(self) -> None:
+        self.token = uuid.uuid4().hex
+
+
+@pydantic.dataclasses.dataclass
+class Invoice:
+    net: int
+
+    def __post_init__(self) -> None:
+        self.gross = self.net * 2
 
 
 def test_a_dataclass_invents_no_attribute() -> None:
     invite = Invite("a")
+    assert read_as(Invite, invite) == invite
+    assert read_as(Session, Session("a")) == {"user": "a"}
+    assert read_as(Invoice, Invoice(5)) == {"net": 5}
+    kind = define_receipt(session=Session)
+    assert read_as(kind, kind(session=Session("a"))) == {"session": {"user": "a"}}
 
-    def load() -> Invite:
-        return invite
 
-    def handle(job: rrmq.Job) -> object:
-        return str(getattr(job.step("a", load), job.body))
-
-    assert run_handler(handle, "code", resume=True).result == invite.code
-    assert "Invite.token was not stored" in str(run_handler(handle, "token").reason)
-    with pytest.raises(ValueError, match=r"field\(init=False\)"):
-        str(read_result(encode_result(invite).to_response(), None, [load]).token)
+def test_a_schema_runs_the_post_init_of_a_dataclass() -> None:
+    assert read_result(encode_result(Invoice(5)).to_response(), Schema(Invoice)).gross == 10
 
 
 class Span(timedelta):

@@ -94,8 +94,9 @@ def test_a_step_invents_no_value_for_a_column_that_is_not_loaded(session: Sessio
         return order, Invoice(orders=[order])
 
     def handle(job: rrmq.Job) -> object:
-        row, invoice = job.step("a", read)
-        return [row, *invoice.orders] == [order.model_dump()] * 2
+        stored: Any = job.step("a", read)
+        row, invoice = stored
+        return [row, *invoice["orders"]] == [order.model_dump()] * 2
 
     assert run_handler(handle).result is True
 

@@ -12,15 +12,14 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from datetime import datetime, time, timedelta
 from enum import Enum
-from functools import cached_property, partial
+from functools import cached_property
 from itertools import accumulate
-from typing import Any, NoReturn
+from typing import Any
 
 from .._common.annotations import Classes, list_return_classes
 from .._common.json import require_parsed
-from .._common.missing import Missing
-from .._common.schema import Schema
-from .result_classes import build_dataclass, build_model, load_with_schema
+from .._common.schema import Schema, get_schema
+from .result_classes import build_dataclass, load_with_schema
 from .result_writer import TEXT_TYPES, name_class
 
 # The functions of this process's tasks, by the name of their topic and then by their own.
@@ -43,7 +42,7 @@ _BUILDERS: dict[str, Callable[[Any], object]] = {
     "timedelta": lambda text: timedelta(microseconds=int(text.replace(".", ""))),
     **{name: parse for name, (_, parse) in TEXT_TYPES.items()},
 }
-_NOTES = ("unset", "attribute", "inexact")
+_NOTES = ("unset", "partial")
 _IS_OF_KIND: dict[str, Callable[[type], bool]] = {
     "enum": lambda kind: issubclass(kind, Enum),
     "mixed-enum": lambda kind: issubclass(kind, Enum),
@@ -71,10 +70,6 @@ def _add_zone(value: Any, key: str) -> object:
     return fitting or value.astimezone(zone)
 
 
-def _refuse(reason: str) -> NoReturn:
-    raise ValueError(f"The result is incomplete. {reason}")
-
-
 class _Reader:
     def __init__(
         self,
@@ -90,11 +85,9 @@ class _Reader:
         self._placeholders: list[object] = []
         self._found: dict[tuple[str, str], Any] = {}
         self._position = 0
-        self._model_depth = 0
-        # Counts the parts that may differ from their originals.
-        self._losses = 0
-        # The keys with such parts in the object that was restored last.
-        self._inexact_keys: list[str | None] = []
+        # Pydantic converts the fields of a dictionary, but accepts an instance as it is.
+        self._builds_models = self._builds_dataclasses = schema is None
+        self._partial_count = 0
 
     @cached_property
     def _classes(self) -> Classes:
@@ -106,83 +99,66 @@ class _Reader:
             notes.append((mark[0], mark[2]))
             self._position += 1
         self._position += 1
-        count, losses = len(self._placeholders), self._losses
         name, _, detail = mark or ("", "", "")
+        is_partial = ("partial", "") in notes
+        self._partial_count += is_partial
         if name == "key":
             return self.restore(json.loads(form))
-        self._model_depth += name == "model"
-        value = self.restore(form) if name in ("enum", "mixed-enum", "model") else self._restore_parts(form)
-        self._model_depth -= name == "model"
-        if mark:
-            is_whole = len(self._placeholders) == count
-            # Hashing a placeholder would count as its use.
-            if not is_whole and name in ("set", "frozenset", "dict"):
-                return self._placeholders[-1]
-            if name in ("model", "dataclass"):
-                return self._build_instance(name, detail, form, value, notes, losses, is_whole)
-            try:
-                value = self._build(name, detail, value)
-            except Exception as error:
-                return self._give_up(name, detail, error)
-        self._losses += ("inexact", "") in notes
-        return value
+        if name == "model":
+            kind = self._find_class(name, detail) if self._builds_models and not is_partial else None
+            return self._restore_model(kind, form, [field for note, field in notes if note == "unset"])
+        count = len(self._placeholders)
+        value = self.restore(form) if name in ("enum", "mixed-enum") else self._restore_parts(form)
+        if not mark:
+            return value
+        # Hashing a placeholder would count as its use.
+        if len(self._placeholders) > count and name in ("set", "frozenset", "dict"):
+            return self._placeholders[-1]
+        if name == "dataclass":
+            if self._builds_dataclasses and not is_partial and (kind := self._find_class(name, detail)):
+                with suppress(Exception):  # The class may no longer fit the value.
+                    return build_dataclass(kind, value)
+            return value
+        try:
+            return self._build(name, detail, value)
+        except Exception as error:
+            return self._give_up(name, detail, error)
 
     def _restore_parts(self, form: Any) -> Any:
         if isinstance(form, list):
             return [self.restore(each) for each in form]
         if not isinstance(form, dict):
             return form
-        restored, is_complete, inexact = {}, True, []
+        restored, is_complete = {}, True
         for text, each in form.items():
-            count, losses = len(self._placeholders), self._losses
+            count = len(self._placeholders)
             key = self.restore(text)
             is_complete &= len(self._placeholders) == count
             restored[key if is_complete else text] = self.restore(each)
-            # Validation must not replace a placeholder.
-            if self._losses > losses and len(self._placeholders) == count:
-                inexact.append(text)
-        self._inexact_keys = inexact
         return restored if is_complete else self._placeholders[-1]
 
-    def _build_instance(
-        self,
-        name: str,
-        path: str,
-        form: object,
-        value: Any,
-        notes: list[tuple[str, str]],
-        losses: int,
-        is_whole: bool,
-    ) -> object:
-        """Returns the instance, or its dictionary if the class is unknown or no longer fits the value."""
-        instance: Any = None
-        # Pydantic converts the fields of a dictionary, but accepts an instance of a dataclass as it is.
-        needs_validation = self._annotation is not None or (self._model_depth and self._losses > losses)
-        if not (name == "dataclass" and needs_validation) and (kind := self._find_class(name, path)):
-            inexact: list[str | None] = [None] if self._losses > losses else []
-            if inexact and type(value) is dict and self._inexact_keys:
-                inexact = self._inexact_keys
+    def _restore_model(self, kind: Any, form: object, unset: list[str]) -> object:
+        """Returns the validated model, or else its dictionary, in which the models are dictionaries too."""
+        start, partial_count = self._position, self._partial_count
+        if kind:
             with suppress(Exception):
-                if name == "dataclass":
-                    instance = build_dataclass(kind, value)
-                else:
-                    instance = build_model(kind, form, value, inexact, is_whole)
-        if instance is None:
-            self._losses += 1
-            return value
-        for note, field in notes:
-            if note == "unset":
-                getattr(instance, "model_fields_set", set()).discard(field)
-            elif note == "attribute" and hasattr(instance, "__dict__"):
-                reason = (
-                    f"The attribute {kind.__name__}.{field} was not stored, because it is not a field. "
-                    "Declare it with field(init=False), or make it a property."
-                )
-                placeholder = (
-                    self._substitute(reason) if self._substitute else Missing(partial(_refuse, reason))
-                )
-                vars(instance)[field] = placeholder
-        return instance
+                # Validation would use a placeholder, so an unknown enum is read as its value.
+                values = self._restore_fields(form, None, builds_models=True)
+                # Validation would invent what a partial object lacks.
+                if self._partial_count == partial_count:
+                    model = load_with_schema(get_schema(kind), form, values)
+                    getattr(model, "model_fields_set", set()).difference_update(unset)
+                    return model
+        self._position = start
+        return self._restore_fields(form, self._substitute, builds_models=False)
+
+    def _restore_fields(self, form: object, substitute: Substitute | None, *, builds_models: bool) -> object:
+        outer = self._substitute, self._builds_models, self._builds_dataclasses
+        self._substitute, self._builds_models, self._builds_dataclasses = substitute, builds_models, False
+        try:
+            return self.restore(form)
+        finally:
+            self._substitute, self._builds_models, self._builds_dataclasses = outer
 
     def _give_up(self, name: str, detail: str, error: Exception) -> object:
         kind = detail.rpartition(".")[2] if name in _IS_OF_KIND else name
@@ -207,7 +183,6 @@ class _Reader:
             return self._replace(
                 f"It has a member of {enum}. Import that enum, or name it in the return annotation."
             )
-        self._losses += name in _IS_OF_KIND
         if name not in _BUILDERS:
             return value
         built = _BUILDERS[name](value)

@@ -6,8 +6,8 @@ a model or a key that is not a string takes a number of its own, before that of 
 of these notes, which precede the value that they describe:
 
 - `unset:NAME`: The field is not in the model's `model_fields_set`.
-- `attribute:NAME`: The dataclass has an attribute that is not a field, and is therefore not stored.
-- `inexact`: The marks cannot restore this part of a class, such as a path. Only validation can.
+- `partial`: The JSON is not the whole object. A dataclass has an attribute that is not a field, or a model
+  has no value for a field. Building its class would lose or invent a value.
 """
 
 import base64
@@ -129,14 +129,13 @@ def _format_duration(duration: timedelta) -> str:
     return f"{'-' if microseconds < 0 else ''}{seconds}.{fraction:06}"
 
 
-def _list_attributes(instance: object) -> list[str]:
-    """Returns the attributes of a dataclass that are not fields, and that do not come back by themselves."""
+def _has_attributes(instance: object) -> bool:
+    """Returns whether a dataclass has attributes that are not fields, and do not come back by themselves."""
     known = {*(get_fields(instance) or ()), "__orig_class__", "_sa_instance_state"}
-    return [
-        name
+    return any(
+        name not in known and not isinstance(getattr(type(instance), name, None), cached_property)
         for name in getattr(instance, "__dict__", ())
-        if name not in known and not isinstance(getattr(type(instance), name, None), cached_property)
-    ]
+    )
 
 
 def _is_form_of(value: object, form: object) -> bool:
@@ -153,7 +152,6 @@ class _Writer:
         self.is_required = False
         self._position = 0
         self._latest: dict[str, int] = {}
-        self._class_depth = 0
 
     def convert(self, value: Any) -> object:
         """Returns the JSON form of a value."""
@@ -198,7 +196,6 @@ class _Writer:
         if kind is Missing:
             raise ContainsMissing(value)
         if kind in JSON_SCALARS and kind is type(form):
-            self._note_inexact(value != form)
             self._take(None)
         elif isinstance(value, Enum) and type(form) in JSON_SCALARS and value == form:
             self._take(f"mixed-enum:{name_class(kind)}")
@@ -212,43 +209,35 @@ class _Writer:
             fields = get_fields(value)
             if fields is not None and fields.keys() == form.keys():
                 self._note_attributes(value)
-                self._class_depth += 1
                 self._follow_object(fields, form, f"dataclass:{name_class(kind)}")
-                self._class_depth -= 1
             else:
                 items = value if isinstance(value, Mapping) else fields or {}
-                self._note_inexact(kind is not dict or len(items) != len(form))
                 self._follow_object(items, form, None)
         elif isinstance(form, list):
             self._follow_list(value, form)
         elif kind is timedelta and isinstance(form, float) and value.total_seconds() == form:
             self._take("seconds")
         else:
-            name = _name_text_type(value, form)
-            self._note_inexact(name is None or kind is not TEXT_TYPES[name.partition(":")[0]][0])
-            self._take(name)
+            self._take(_name_text_type(value, form))
 
     def _follow_model(self, model: Any, form: object) -> None:
         fields = get_fields(model) or {}
-        # Validation would invent defaults for the fields that have no value, so such a model is not marked.
-        if not list_missing_fields(model):
-            if dataclasses.is_dataclass(model):
-                self._note_attributes(model)
-            else:
-                for name in fields:
-                    if name not in model.model_fields_set:
-                        self._take(f"unset:{name}")
-            self._take(f"model:{name_class(type(model))}")
-        self._class_depth += 1
+        if dataclasses.is_dataclass(model):
+            self._note_attributes(model)
+        elif list_missing_fields(model):
+            self._take("partial")
+        else:
+            for name in fields:
+                if name not in model.model_fields_set:
+                    self._take(f"unset:{name}")
+        self._take(f"model:{name_class(type(model))}")
         if getattr(model, "__pydantic_root_model__", False):
             self.follow(model.root, form)
         elif isinstance(form, dict):
             items = {get_output_key(model, name): each for name, each in fields.items()}
-            self._note_inexact(not items.keys() <= form.keys())
             self._follow_object(items, form, None)
         else:
             self.follow(_UNKNOWN, form)
-        self._class_depth -= 1
 
     def _follow_object(self, items: Mapping[Any, Any], form: Json, name: str | None) -> None:
         self._take(name)
@@ -273,18 +262,13 @@ class _Writer:
             name = "octets"
         elif is_parallel and kind in (set, frozenset) and not any(isinstance(x, list | dict) for x in form):
             name = kind.__name__
-        self._note_inexact(not is_parallel or (name is None and kind is not list))
         self._take(name)
         for part, each in zip(value if is_parallel else [_UNKNOWN] * len(form), form, strict=True):
             self.follow(part, each)
 
     def _note_attributes(self, instance: object) -> None:
-        for name in _list_attributes(instance):
-            self._take(f"attribute:{name}")
-
-    def _note_inexact(self, is_inexact: bool) -> None:
-        if is_inexact and self._class_depth:
-            self._take("inexact")
+        if _has_attributes(instance):
+            self._take("partial")
 
     def _convert_dict(self, value: dict[Any, Any]) -> object:
         if all(type(key) is str for key in value):

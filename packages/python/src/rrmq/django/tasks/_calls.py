@@ -2,7 +2,7 @@
 
 import json
 from bisect import bisect_right
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta, timezone
@@ -33,12 +33,20 @@ def round_trip(value: object) -> Any:
 
 
 def _convert_refused(value: object) -> object:
-    """Replaces the parts of a value that Django refuses with the JSON form that they have in a step."""
-    if isinstance(value, Mapping):
-        return {key: _convert_refused(each) for key, each in value.items()}
+    """Replaces the parts of a value that Django refuses with the JSON form that they have in a step.
+
+    Raises `TypeError` or `ValueError` if a reader could not restore the value from that form.
+    """
     if isinstance(value, str | bytes):
         return value
-    return list(map(_convert_refused, value)) if isinstance(value, Sequence) else json.loads(to_json(value))
+    if isinstance(value, list | tuple | bytearray):
+        return list(map(_convert_refused, value))
+    if isinstance(value, Mapping):
+        if len(round_trip(dict.fromkeys(value))) == len(value):
+            return {key: _convert_refused(each) for key, each in value.items()}
+    elif to_json(form := json.loads(data := to_json(value))) == data:
+        return form
+    raise ValueError('JSON would merge keys such as 1 and "1".')
 
 
 def to_json_form(value: object, *, is_lenient: bool) -> object:
