@@ -511,7 +511,7 @@ describe('large results', () => {
       return last.catch(() => job.step('refund', () => refunds++));
     });
     expect(await topic.message(id)).toMatchObject({ death: { reason: 'rejected' } });
-    await topic.deadLetters.redrive();
+    await topic.deadLetters.redrive({ ids: [id], fromStep: 'last' });
     await queue.idle(PATIENT);
     await expect(topic.waitFor(id)).rejects.toThrow('completed, but its result');
     expect(refunds).toBe(0);
