@@ -221,6 +221,34 @@ def test_the_model_of_the_reader_decides_the_types_of_its_fields() -> None:
     assert read_as(define_receipt(risk=str, amount=Money), written) == {"risk": "high", "amount": "10"}
 
 
+def test_a_field_that_needs_its_json_form_leaves_the_others_their_types() -> None:
+    class Delivery(BaseModel):
+        day: date
+        meta: dict[str, Any]
+
+        @field_validator("day", mode="before")
+        @classmethod
+        def parse(cls, text: str) -> date:
+            return date.fromisoformat(text)
+
+    value = Delivery.model_validate({"day": "2027-01-01", "meta": {"price": PRICE}})
+    assert read_as(Delivery, value) == value
+
+
+def test_the_order_of_a_set_does_not_cost_a_model_its_types() -> None:
+    class Tagged(BaseModel):
+        meta: dict[str, Any]
+
+    stored = encode_result(Tagged(meta={"price": PRICE, "tags": {1, 2, 3}})).to_response()
+    # Another process can store a set in an order that this one does not reproduce.
+    stored["result"]["meta"]["tags"] = [3, 2, 1]
+
+    def load() -> Any: ...
+
+    load.__annotations__["return"] = Tagged
+    assert read_result(stored, None, [load]).meta == {"price": PRICE, "tags": {1, 2, 3}}
+
+
 def test_an_invalid_model_becomes_a_dictionary_at_every_level() -> None:
     choices = [Choice.model_construct(reason=None), Choice(reason="stop")]
     restored = read_as(Completion, Completion.model_construct(choices=choices, price=PRICE))

@@ -1,10 +1,14 @@
 """Builds the dataclasses and models of a result from the values that they were stored with."""
 
 import dataclasses
+import json
 from contextlib import suppress
 from typing import Any
 
 from .._common.schema import Schema, to_json
+
+# Each field that is tried alone validates the whole object again.
+FIELDS_TRIED_MAX = 100
 
 
 def build_dataclass(kind: Any, values: dict[str, Any]) -> object:
@@ -26,8 +30,29 @@ def build_dataclass(kind: Any, values: dict[str, Any]) -> object:
 def load_with_schema(schema: Schema, form: object, restored: object) -> Any:
     """Loads a JSON form, but keeps the restored types in the places where the schema allows anything."""
     loaded = schema.load(form)
-    with suppress(Exception):  # A validator may expect the JSON form.
-        typed = schema.validate(restored)
-        if to_json(schema.dump_loosely(typed)) == to_json(schema.dump_loosely(loaded)):
-            return typed
-    return loaded
+
+    def accept(value: object) -> list[Any]:
+        with suppress(Exception):  # A validator may expect the JSON form.
+            typed = schema.validate(value)
+            texts = [to_json(schema.dump_loosely(each)) for each in (typed, loaded)]
+            if texts[0] == texts[1] or _sort_lists(json.loads(texts[0])) == _sort_lists(json.loads(texts[1])):
+                return [typed]
+        return []
+
+    if accepted := accept(restored):
+        return accepted[0]
+    if type(form) is not dict or type(restored) is not dict or len(form) > FIELDS_TRIED_MAX:
+        return loaded
+    # One field that needs its JSON form must not cost the others their types.
+    result, mixed = loaded, form
+    for key in form:
+        if key in restored and (accepted := accept(candidate := {**mixed, key: restored[key]})):
+            result, mixed = accepted[0], candidate
+    return result
+
+
+def _sort_lists(value: object) -> object:
+    """Returns JSON in which the order of lists does not matter, because each set has its own order."""
+    if isinstance(value, list):
+        return sorted(map(_sort_lists, value), key=repr)
+    return {key: _sort_lists(each) for key, each in value.items()} if isinstance(value, dict) else value
