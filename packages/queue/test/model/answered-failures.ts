@@ -50,7 +50,16 @@ function isSibling({ durable: call, flow }: ModelStep): boolean {
       if (durable.kind === 'run' && name === inner?.within) enclosing.add(durable);
   return calls.some((other) => {
     const { kind, phase, order, answered } = other.durable;
-    const isFailure = phase === 'caught' || isDeadChild(other) || (phase === 'failed' && answered);
+    const wasIgnored =
+      flow.steps[0]?.status === 'dead' &&
+      !calls.some(
+        ({ name, durable }) =>
+          !name.startsWith('rrmq:conflict:') &&
+          !(durable.kind === 'run' && durable.phase === 'failed') &&
+          (durable.after ?? 0) >= order,
+      );
+    const isFailure =
+      (phase === 'caught' && !wasIgnored) || isDeadChild(other) || (phase === 'failed' && answered);
     return (
       ['call', 'calls'].includes(kind) &&
       isFailure === true &&

@@ -94,6 +94,14 @@ describeRules('a redrive that skips answered failures', (start) => {
     expect(redrive(t, 'u')).toBe(1);
   });
 
+  it('repeats the sibling of a failure that a dead parent has only ignored', async () => {
+    const t = await withDeadChild([call('other'), CAUGHT]);
+    settleChild(t, 'reject');
+    expect(redrive(t, 'u')).toBe(2);
+    end(t, 'reject');
+    expect(redrive(t, 'u')).toBe(1);
+  });
+
   it('repeats a child that is part of the answer, but not the sibling', async () => {
     const t = await withDeadChild([call('other'), CAUGHT, { ...call('refund'), after: 1 }]);
     settleChild(t, 'reject');
@@ -108,7 +116,7 @@ describeRules('a redrive that skips answered failures', (start) => {
   ])(
     'places a nested call with its function, which began %s the failure',
     async (_, after, dead) => {
-      const t = await withDeadChild([CAUGHT, { ...call('other'), within: 'inner' }]);
+      const t = await withDeadChild([CAUGHT, REFUND, { ...call('other'), within: 'inner' }]);
       settleChild(t, 'reject');
       t.record('job', [{ ...failed('run', 'inner', false), within: 'outer' }]);
       t.record('job', [{ ...failed('run', 'outer', false), ...(after > 0 && { after }) }]);

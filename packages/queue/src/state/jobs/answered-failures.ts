@@ -19,6 +19,9 @@ import type { Flows, StepId } from './flows.ts';
 
 const toOwnCallId = (id: StepId): StepId => (isChildPosition(id.position) ? toCallId(id) : id);
 
+const isDeadJob = (job: StepRow | undefined): boolean =>
+  job?.status === 'dead' || job?.status === 'skipped';
+
 /** Returns whether a step says by itself that the handler continues with its failure. */
 const isMarked = ({ answered, phase }: DurableRow): boolean =>
   answered === true || phase === 'caught' || phase === 'completed';
@@ -77,12 +80,21 @@ function listAnswered(steps: readonly StepRow[], completedAt: number): Set<numbe
  */
 function listSiblings(steps: readonly StepRow[], answered: ReadonlySet<number>): number[] {
   const latest = new Map<string | undefined, number>();
+  const received = new Map<string | undefined, number>();
+  for (const step of steps.filter(isFurtherCall)) {
+    const { recordedIn, after = 0 } = step.durable ?? {};
+    received.set(recordedIn, Math.max(after, received.get(recordedIn) ?? 0));
+  }
   for (const [position, step] of steps.entries()) {
     if (step.durable === undefined || !answered.has(position)) continue;
     const { phase, order, recordedIn } = step.durable;
+    // A job that has died without another call has only ignored the failure.
+    const wasIgnored = isDeadJob(steps[0]) && (received.get(recordedIn) ?? 0) < order;
     // A child that was cancelled or removed counts only if its step records an answer.
     const isFailure =
-      phase === 'failed' ? isDeadChild(step) || isMarked(step.durable) : phase === 'caught';
+      phase === 'failed'
+        ? isDeadChild(step) || isMarked(step.durable)
+        : phase === 'caught' && !wasIgnored;
     if (isFailure) latest.set(recordedIn, Math.max(order, latest.get(recordedIn) ?? 0));
   }
   if (latest.size === 0) return [];
@@ -140,7 +152,7 @@ export class AnswerSearch {
       if (answers === undefined) return false;
       if (answers.positions.has(callId.position)) return true;
       const parent = flows.step({ flow: id.flow, position: 0 });
-      if (parent?.status !== 'dead' && parent?.status !== 'skipped') return false;
+      if (parent === undefined || !isDeadJob(parent)) return false;
       if (answers.hasEscaped) return true;
       const topic = topicByNumber(this.#state, parent.topicNumber);
       id = topic?.dead.find(parent.sequence)?.message.job?.step;
