@@ -225,14 +225,23 @@ def test_a_field_that_needs_its_json_form_leaves_the_others_their_types() -> Non
     class Delivery(BaseModel):
         day: date
         meta: dict[str, Any]
+        log: dict[str, Any]
+
+        @field_validator("log", mode="before")
+        @classmethod
+        def count(cls, log: dict[str, Any]) -> object:
+            log["checks"].append(1)
+            return log
 
         @field_validator("day", mode="before")
         @classmethod
         def parse(cls, text: str) -> date:
             return date.fromisoformat(text)
 
-    value = Delivery.model_validate({"day": "2027-01-01", "meta": {"price": PRICE}})
-    assert read_as(Delivery, value) == value
+    day = date(2027, 1, 1)
+    stored = encode_result({"day": day, "meta": {"price": PRICE}, "log": {"checks": [], "on": day}})
+    read = read_result(stored.to_response(), Schema(Delivery), [])
+    assert (read.day, read.meta, read.log) == (day, {"price": PRICE}, {"checks": [1], "on": day})
 
 
 def test_the_order_of_a_set_does_not_cost_a_model_its_types() -> None:
@@ -247,6 +256,11 @@ def test_the_order_of_a_set_does_not_cost_a_model_its_types() -> None:
 
     load.__annotations__["return"] = Tagged
     assert read_result(stored, None, [load]).meta == {"price": PRICE, "tags": {1, 2, 3}}
+
+
+def test_a_set_that_is_read_as_a_list_keeps_its_stored_order() -> None:
+    stored = {**encode_result({1, 2, 3}).to_response(), "result": [3, 2, 1]}
+    assert read_result(stored, Schema(list[int]), []) == [3, 2, 1]
 
 
 def test_an_invalid_model_becomes_a_dictionary_at_every_level() -> None:

@@ -3,8 +3,10 @@
 import dataclasses
 import json
 from contextlib import suppress
+from copy import deepcopy
 from typing import Any
 
+from .._common.models import get_fields, get_output_key
 from .._common.schema import Schema, to_json
 
 # Each field that is tried alone validates the whole object again.
@@ -33,9 +35,12 @@ def load_with_schema(schema: Schema, form: object, restored: object) -> Any:
 
     def accept(value: object) -> list[Any]:
         with suppress(Exception):  # A validator may expect the JSON form.
-            typed = schema.validate(value)
+            # A validator may change its input in place.
+            typed = schema.validate(deepcopy(value))
             texts = [to_json(schema.dump_loosely(each)) for each in (typed, loaded)]
-            if texts[0] == texts[1] or _sort_lists(json.loads(texts[0])) == _sort_lists(json.loads(texts[1])):
+            if texts[0] == texts[1] or _sort_sets(json.loads(texts[0]), typed) == _sort_sets(
+                json.loads(texts[1]), typed
+            ):
                 return [typed]
         return []
 
@@ -46,13 +51,20 @@ def load_with_schema(schema: Schema, form: object, restored: object) -> Any:
     # One field that needs its JSON form must not cost the others their types.
     result, mixed = loaded, form
     for key in form:
-        if key in restored and (accepted := accept(candidate := {**mixed, key: restored[key]})):
+        has_types = key in restored and repr(restored[key]) != repr(form[key])
+        if has_types and (accepted := accept(candidate := {**mixed, key: restored[key]})):
             result, mixed = accepted[0], candidate
     return result
 
 
-def _sort_lists(value: object) -> object:
-    """Returns JSON in which the order of lists does not matter, because each set has its own order."""
-    if isinstance(value, list):
-        return sorted(map(_sort_lists, value), key=repr)
-    return {key: _sort_lists(each) for key, each in value.items()} if isinstance(value, dict) else value
+def _sort_sets(form: object, value: object) -> object:
+    """Sorts the lists of a JSON form that are sets in `value`, because each set has its own order."""
+    if isinstance(form, list) and isinstance(value, set | frozenset):
+        return sorted(form, key=repr)
+    if isinstance(form, list) and isinstance(value, list | tuple) and len(form) == len(value):
+        return list(map(_sort_sets, form, value))
+    if not isinstance(form, dict):
+        return form
+    fields = value if isinstance(value, dict) else get_fields(value) or {}
+    parts = {get_output_key(value, str(name)): each for name, each in fields.items()}
+    return {key: _sort_sets(each, parts.get(key)) for key, each in form.items()}
