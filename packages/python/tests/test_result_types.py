@@ -258,6 +258,13 @@ def test_the_order_of_a_set_does_not_cost_a_model_its_types() -> None:
     assert read_result(stored, None, [load]).meta == {"price": PRICE, "tags": {1, 2, 3}}
 
 
+def test_the_order_of_a_set_does_not_matter_in_a_root_model_or_under_any_key() -> None:
+    value = {True: {"price": PRICE, "tags": {1, 2, 3}}}
+    stored = encode_result(value).to_response()
+    stored["result"]["true"]["tags"] = [3, 2, 1]
+    assert read_result(stored, Schema(pydantic.RootModel[dict[bool, Any]]), []).root == value
+
+
 def test_a_set_that_is_read_as_a_list_keeps_its_stored_order() -> None:
     stored = {**encode_result({1, 2, 3}).to_response(), "result": [3, 2, 1]}
     assert read_result(stored, Schema(list[int]), []) == [3, 2, 1]

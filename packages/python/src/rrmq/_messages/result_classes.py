@@ -59,12 +59,17 @@ def load_with_schema(schema: Schema, form: object, restored: object) -> Any:
 
 def _sort_sets(form: object, value: object) -> object:
     """Sorts the lists of a JSON form that are sets in `value`, because each set has its own order."""
+    if getattr(value, "__pydantic_root_model__", False):
+        return _sort_sets(form, (get_fields(value) or {}).get("root"))
     if isinstance(form, list) and isinstance(value, set | frozenset):
         return sorted(form, key=repr)
     if isinstance(form, list) and isinstance(value, list | tuple) and len(form) == len(value):
         return list(map(_sort_sets, form, value))
     if not isinstance(form, dict):
         return form
+    if isinstance(value, dict) and len(value) == len(form):
+        # JSON keeps the order of a dictionary, but not the form of keys such as enums and dates.
+        return dict(zip(form, map(_sort_sets, form.values(), value.values()), strict=True))
     fields = value if isinstance(value, dict) else get_fields(value) or {}
     parts = {get_output_key(value, str(name)): each for name, each in fields.items()}
     return {key: _sort_sets(each, parts.get(key)) for key, each in form.items()}
