@@ -100,6 +100,7 @@ const unavailable: ReadonlySet<RrmqErrorCode> = new Set([
   'wrong-scheme',
   'timeout',
   'connection-lost',
+  'other-cluster',
   'not-leader',
   'no-leader',
   'unconfirmed',

@@ -209,21 +209,28 @@ describe('the workers guide', () => {
     expect(await readStats('invoices')).toMatchObject({ ready: 1 });
   });
 
-  it('has a liveness check that passes during an outage, and fails in a frozen process', async () => {
+  /** Starts a program with the guide's liveness check and its consumer of the topic `emails`. */
+  async function startCheckedWorker(code: string) {
     const [port] = await freePorts(1);
     const [check = ''] = readBlocks('workers.md', 'Check that a worker is alive');
+    await client.topics.ensure('emails');
+    const worker = startProgram(`${check.replace('8080', `${port}, '127.0.0.1'`)}\n${code}`);
+    const askStatus = (): Promise<number | undefined> =>
+      fetch(`http://127.0.0.1:${port}`, { signal: AbortSignal.timeout(2000) }).then(
+        ({ status }) => status,
+        () => undefined,
+      );
+    return Object.assign(worker, { askStatus });
+  }
+
+  it('has a liveness check that passes during an outage, and fails in a frozen process', async () => {
     await client.topics.create('jobs');
-    await using worker = startProgram(`
-      ${check.replace('8080', `${port}, '127.0.0.1'`)}
+    await using worker = await startCheckedWorker(`
       client.topic('jobs').consume(() => {
         console.log('frozen');
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
       });`);
-    const isAlive = (): Promise<boolean> =>
-      fetch(`http://127.0.0.1:${port}`, { signal: AbortSignal.timeout(2000) }).then(
-        ({ ok }) => ok,
-        () => false,
-      );
+    const isAlive = async (): Promise<boolean> => (await worker.askStatus()) === 200;
     await until('the check passes', isAlive);
     await cluster.node(0).kill();
     await until('the worker notices the outage', () => worker.output.includes('RECEIVE_FAILED'));
@@ -232,5 +239,15 @@ describe('the workers guide', () => {
     await client.topic('jobs').publish(1);
     await until('the handler blocks', () => worker.output.includes('frozen'));
     expect(await isAlive()).toBe(false);
+  });
+
+  it('has a liveness check that fails once the consumer has ended', async () => {
+    await using worker = await startCheckedWorker(`
+      process.on('unhandledRejection', ({ code }) => console.log('logged', code));
+      setInterval(() => {}, 1000);`);
+    await until('the check passes', async () => (await worker.askStatus()) === 200);
+    await client.topics.delete('emails');
+    await until('the error is logged', () => worker.output.includes('logged unknown-topic'));
+    expect(await worker.askStatus()).toBe(503);
   });
 });

@@ -19,6 +19,7 @@ export { withPeriod as asSentence };
  * - `untrusted-certificate`: a node's TLS certificate failed verification.
  * - `wrong-scheme`: an `https` URL points to a port that does not use TLS.
  * - `connection-lost`: the connection broke after the request may have been sent.
+ * - `other-cluster`: a server has refused a worker's request, but is not the cluster that the worker has received jobs from.
  * - `timeout`: no response arrived in time.
  * - `aborted`: the caller's `AbortSignal` was aborted.
  * - `suspended`: a suspended job has ended, or continues in another run. Only `job.signal` has this reason.
@@ -39,6 +40,7 @@ export type RrmqErrorCode =
   | 'untrusted-certificate'
   | 'wrong-scheme'
   | 'connection-lost'
+  | 'other-cluster'
   | 'timeout'
   | 'aborted'
   | 'suspended'

@@ -70,8 +70,9 @@ export class NodeTrust {
   /** Reads the founding from a response. */
   observe({ url, status, headers: fields }: RawReply, isProbe: boolean): void {
     const founding = fields[FOUNDING];
-    if (typeof founding === 'string')
-      this.#note(url, { founding, hasHeader: true, isPending: founding === NONE });
+    // A cluster that serves requests has had its first election.
+    const isPending = founding === NONE && (isProbe || status !== 200);
+    if (typeof founding === 'string') this.#note(url, { founding, hasHeader: true, isPending });
     // Every node sends the header with its status, so the address now leads to something else.
     else if (isProbe && status === 200 && !this.isConfigured(url)) this.#reports.delete(url);
   }
@@ -86,7 +87,7 @@ export class NodeTrust {
   }
 
   /**
-   * Asks a configured node until its founding is known. Ordinary responses do not carry the ID, and
+   * Asks a configured node until its founding is known. Most responses do not carry the ID, and
    * an idle consumer gets none. A lost request does not end the wait, because no probe may follow.
    */
   async awaitFounding(url: string, askView: AskView, signal: AbortSignal): Promise<void> {

@@ -9,6 +9,7 @@ import { type Timer, clearTimeout, performance, setTimeout } from '../platform/t
 import type { CallScope } from './call-scope.ts';
 import { ClusterEpoch } from './cluster-epoch.ts';
 import type { Hold } from './connection.ts';
+import { JobSources } from './job-sources.ts';
 import type { LeaderLocator } from './leader-locator.ts';
 import type { NodeTrust } from './node-trust.ts';
 import { exchangeRawJson } from './raw-json.ts';
@@ -74,6 +75,7 @@ export class RetryingCaller {
   readonly trust: NodeTrust;
   readonly #settings: RetrySettings;
   readonly #epoch = new ClusterEpoch();
+  readonly #sources = new JobSources();
   /** Extra time for each attempt while the leader reports slow commits, and otherwise 0. */
   #patienceMs = 0;
   /** Whether a certificate has passed verification, which shows that the TLS options are right. */
@@ -112,7 +114,10 @@ export class RetryingCaller {
     return header === undefined ? fields : { ...fields, [headers.cluster]: header };
   }
 
-  /** Sends one request to one node. Any HTTP response counts as a success. Never rejects. */
+  /**
+   * Sends one request to one node. Any HTTP response counts as a success, except for a refusal of
+   * another cluster. Never rejects.
+   */
   async ask(
     url: string,
     given: RawRequest & Partial<LeaderRequest>,
@@ -147,7 +152,8 @@ export class RetryingCaller {
     this.trust.observe(reply, isProbe);
     if (this.trust.has(url) && this.#epoch.observe(reply)) this.#leaders.startOver();
     this.#observeCommits(reply, request.name);
-    return { kind: 'success', value: reply };
+    const refusal = this.#sources.observe(request.path, reply);
+    return refusal === undefined ? { kind: 'success', value: reply } : failed(refusal);
   }
 
   /**

@@ -67,8 +67,9 @@ export const headers = {
    */
   cluster: 'RRMQ-Cluster',
   /**
-   * A cluster's founding ID, or `none`. Nodes send it with their status and with redirects. If a
-   * request has this header, a node of another founding rejects it with `no-leader`.
+   * A cluster's founding ID, or `none`. Nodes send it with their status, redirects, received
+   * messages and refusals of a token or a topic. If a request has this header, a node of another
+   * founding rejects it with `no-leader`.
    */
   founding: 'RRMQ-Founding',
   /**

@@ -1,7 +1,7 @@
-// Keeps clients from following an advertised address to another cluster with the same names.
+// Lets clients tell this cluster from another that has the same names or addresses.
 import type { IncomingMessage } from 'node:http';
 import { headers } from '@rrmq/contract';
-import { ErrorReply, type Head } from '../replies/reply.ts';
+import { ErrorReply, type Head, type Reply } from '../replies/reply.ts';
 import type { ServingNode } from './serving-node.ts';
 
 const FOUNDING = headers.founding.toLowerCase();
@@ -10,6 +10,19 @@ const readFounding = ({ group }: ServingNode): string =>
   group.status().configuration.founding?.id ?? 'none';
 
 export const foundingHead = (node: ServingNode): Head => [headers.founding, readFounding(node)];
+
+const REFUSALS: ReadonlySet<number> = new Set([401, 403, 404]);
+
+/**
+ * Adds the founding ID to the response of a receive request, and to a refusal of a token or a
+ * topic. A worker compares them to tell a deleted topic from a server that lacks its data.
+ */
+export function withFounding(node: ServingNode, endpoint: string, reply: Reply): Reply {
+  const { status, head, body } = reply;
+  const isWanted =
+    REFUSALS.has(status) || (endpoint === 'receive' && !head.includes(headers.founding));
+  return isWanted ? { status, head: [...head, ...foundingHead(node)], body } : reply;
+}
 
 /** Returns an error if the request is meant for another cluster. */
 export function checkFounding(node: ServingNode, request: IncomingMessage): ErrorReply | undefined {

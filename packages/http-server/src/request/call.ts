@@ -6,6 +6,7 @@ import { NO_ACCESS } from '../access/tokens.ts';
 import type { Content } from '../json/content.ts';
 import { withEpoch } from '../node/cluster-epoch.ts';
 import { Deadlines, type DeadlineEntry } from '../node/deadlines.ts';
+import { withFounding } from '../node/founding.ts';
 import type { ServingNode } from '../node/serving-node.ts';
 import { ErrorReply, type Reply } from '../replies/reply.ts';
 import { FastHttpResponse } from '../wire/fast-http/response.ts';
@@ -188,7 +189,8 @@ export class Call implements DeadlineEntry {
     // After a 5xx error the request may still be applied at a later index, so omit the index header.
     if (!this.route.showsIndex || reply.status >= 500) return this.relay(reply);
     const head = [...reply.head, headers.index, String(this.node.queue.appliedIndex)];
-    this.relay({ status: reply.status, head, body: reply.body });
+    const indexed = { status: reply.status, head, body: reply.body };
+    this.relay(withFounding(this.node, this.route.name, indexed));
   }
 
   /** Sends a reply without adding headers. */

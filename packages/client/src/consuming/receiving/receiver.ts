@@ -34,7 +34,7 @@ export interface ReceiverOptions {
   readonly lifecycle: Lifecycle;
   readonly jobTimeoutMs?: number | undefined;
   readonly batch?: BatchLimits | undefined;
-  /** Called once per outage. */
+  /** Called once per outage, and once more if another cluster then responds. */
   readonly onReceiveError: (error: RrmqError) => void;
 }
 
@@ -143,7 +143,8 @@ export class Receiver {
   readonly #hooks: ReceiverHooks;
   /** Time of the first failure since the last successful request. */
   #failingSinceMs: number | undefined;
-  #isReported = false;
+  /** The last error that was reported during this outage. */
+  #reported: RrmqError | undefined;
   /** Whether interim responses are known to arrive. Without them, a held request would delay its settlements. */
   #getsInterims = false;
 
@@ -157,7 +158,7 @@ export class Receiver {
     const { topic, api, lifecycle } = this.#options;
     const signal = lifecycle.whileRunning;
     const request = { name: 'getTopic', params: { topic } } as const;
-    const timeoutMs = this.#isReported ? undefined : Math.min(OUTAGE_MS, api.pending.timeoutMs);
+    const timeoutMs = this.#reported ? undefined : Math.min(OUTAGE_MS, api.pending.timeoutMs);
     const { body } = await this.#watch(
       api.pending.runUncounted({ timeoutMs, signal }, (scope) => api.call(request, scope)),
     );
@@ -231,7 +232,7 @@ export class Receiver {
 
   #endOutage(): void {
     this.#failingSinceMs = undefined;
-    this.#isReported = false;
+    this.#reported = undefined;
   }
 
   async #watch<Value>(call: Promise<Value>): Promise<Value> {
@@ -248,9 +249,13 @@ export class Receiver {
 
   /** Reports an outage. A permanent error stops the consumer instead, and a paused topic is not an outage. */
   #report(error: RrmqError): void {
-    if (this.#isReported || !error.retryable || error.code === 'paused') return;
+    // A restart begins as an ordinary outage, which must not hide that the data is missing.
+    const isNew =
+      this.#reported === undefined ||
+      (error.code === 'other-cluster' && this.#reported.code !== error.code);
+    if (!isNew || !error.retryable || error.code === 'paused') return;
     if (this.#options.lifecycle.state !== 'running') return;
-    this.#isReported = true;
+    this.#reported = error;
     this.#options.onReceiveError(error);
   }
 }

@@ -119,7 +119,8 @@ class Receiver:
         self._has_response = False
         # Whether the last response had the topic's lease, which shows that the `Prefer` header arrives.
         self._is_lease_reported = False
-        self._is_outage_logged = False
+        # The code of the last error that was logged during this outage.
+        self._outage_code: str | None = None
 
     @property
     def is_busy(self) -> bool:
@@ -209,7 +210,7 @@ class Receiver:
 
     def _may_overlap(self) -> bool:
         """Returns whether free slots may get their own request, instead of waiting for a distant node."""
-        if len(self._polls) >= self._count_polls_max() or self._is_outage_logged:
+        if len(self._polls) >= self._count_polls_max() or self._outage_code:
             return False
         overdue_at = monotonic() - self._slots.prefetch_size.round_trip - OVERDUE_SECONDS
         if any(each.started_at + each.wait < overdue_at for each in self._polls):
@@ -245,7 +246,7 @@ class Receiver:
         """Receives one batch. Raises only if the error is permanent."""
         try:
             await self._receive(poll, wait)
-            self._is_outage_logged = False
+            self._outage_code = None
         except RrmqError as error:
             self._was_full = False
             self._end_turn(is_topic_empty=True)
@@ -255,9 +256,13 @@ class Receiver:
                 return
             if not is_outage(error):
                 raise
-            if not self._is_outage_logged and error.code != "paused":
+            # A restart begins as an ordinary outage, which must not hide that the data is missing.
+            is_new = not self._outage_code or (
+                error.code == "other-cluster" and self._outage_code != error.code
+            )
+            if is_new and error.code != "paused":
                 log.warning("Cannot receive from %r, and will keep trying: %s", self._topic, error)
-                self._is_outage_logged = True
+                self._outage_code = error.code
             if not poll.is_withdrawn:
                 with suppress(_Unwanted):
                     await poll.await_unless_withdrawn(asyncio.sleep(wait / 2))
@@ -282,7 +287,8 @@ class Receiver:
 
         def on_interim(headers: Mapping[str, str]) -> bool:
             poll.note_read()
-            self._gets_interims, self._is_outage_logged = True, False
+            self._gets_interims = True
+            self._outage_code = None
             if settled := headers.get("Rrmq-Settled"):
                 self._return_acks(poll, expand_results({"settled": json.loads(settled)}))
             if "Rrmq-Ping" not in headers:

@@ -21,6 +21,7 @@ from .._errors import RrmqError
 from .._platform.connector import ConnectFailed, Connector
 from .._platform.http import Feed, OnInterim, Request, Response
 from .._platform.network import BlockingNetwork, LoopNetwork, Network, is_timeout
+from .job_sources import JobSources
 from .nodes import Nodes
 from .repeats import Repeats
 from .setups import is_behind_setup
@@ -147,6 +148,7 @@ class Transport:
         if self.timeout <= 0:
             raise ValueError("timeout must be more than 0 seconds.")
         self._nodes = Nodes(urls)
+        self._sources = JobSources()
         self.urls, self.options = self._nodes.urls, options
         needs_tls = any(each.scheme == "https" for each in self._nodes.addresses)
         self._connector = Connector(options.get("ssl_context"), needs_tls=needs_tls)
@@ -225,7 +227,8 @@ class Transport:
         repeats = Repeats(method, path)
         previous: RrmqError | None = None
         outcome: Literal["none", "unknown"] = "none"
-        attempt = self._receive if body and wait and path.endswith("/receive") else self._attempt
+        is_receive = body and wait and path.endswith("/receive")
+        attempt = self._receive if is_receive else partial(self._attempt, is_urgent=urgent)
         least = SILENCE_SECONDS if len(body or b"") >= LARGE_BYTES_MIN else RESPONSE_SECONDS
         silence, pause = min(max(least, 2 * self._nodes.latency), 4 * least, timeout), 0.01
 
@@ -353,6 +356,8 @@ class Transport:
         silence: float,
         wait: float,
         on_interim: OnInterim | None,
+        *,
+        is_urgent: bool = False,
     ) -> Response:
         nodes = self._nodes
         started, index = monotonic(), nodes.current
@@ -383,6 +388,9 @@ class Transport:
                 outcome="none" if isinstance(cause, ConnectFailed) else "unknown",
             ) from cause
         nodes.observe(response.headers, monotonic() - started - wait)
+        if refusal := self._sources.observe(request, response, is_urgent=is_urgent):
+            nodes.skip(index)
+            raise refusal
         if response.is_success("json"):
             nodes.note_commits(response.headers)
             return response
