@@ -139,10 +139,9 @@ def gives_a_neighbor_its_own_timeout(story: Story) -> None:
     story.list_starts("sleep", 1)
     id = story.enqueue("slow", "convert")
     assert_timed_out(story, id)
-    # The neighbor is released at first, and fails only when it times out by itself.
-    dead = story.wait_for(neighbor, "dead")
-    assert (dead["failures"], dead["deliveries"]) == (1, 2)
-    assert story.end().count("has timed out beside a hung handler") == 1
+    assert_timed_out(story, neighbor)
+    assert len(story.list_starts("sleep")) == 1
+    story.end()
 
 
 def ends_many_handlers(story: Story) -> None:

@@ -21,7 +21,6 @@ from .._common.log import log
 from .._consuming.async_worker import AsyncWorker
 from .._consuming.consumer import Consumer
 from .._consuming.isolation import suspect_ids
-from .._consuming.job_timeout import UNWIND_SECONDS
 from .._consuming.observer import Observer, TimeLimit
 from .._consuming.shared_slots import SharedSlots
 from .._consuming.shutdown import stop_all, wait_for_any
@@ -30,8 +29,10 @@ from .._errors import RrmqError
 from .._handlers.settlements import Settlement
 from .._messages.delivery import Delivery
 from .._messages.handler_call import HandlerCall
+from .._messages.waits import Wait, waits
 from .._platform.loop import await_awake, block_on, submit
 from .._platform.process import exit_now
+from .._platform.service_stop import service_stop
 from .._platform.signals import stop_on_signals
 from .._tasks.loops import JobExecutor, ping_task_loops, wait_for_cleanup
 from .leases import describe_client
@@ -48,7 +49,7 @@ from .protocol import (
 )
 from .reloader import Reloader
 from .retirement import finish_jobs, share_slots
-from .roster import BATCHED, CANCELED, FAILED, LEASED, ORDERED, OVERDUE, RUNNING, Roster
+from .roster import BATCHED, CANCELED, FAILED, FINAL, LEASED, ORDERED, OVERDUE, RUNNING, Roster
 
 # A frozen process that nothing has killed this long after the hard timeout ends itself.
 ORPHAN_SECONDS = 10
@@ -81,12 +82,13 @@ class Child(Observer[Consumer]):
         # The slots in which earlier processes still run jobs, by topic.
         self._busy = busy or {}
         self.slots = SharedSlots(settings.max_concurrency) if settings.max_concurrency else None
-        # The timed-out handlers that have not ended, and when. A new job would delay their kill.
-        self._timed_out: dict[HandlerCall[Delivery], float] = {}
+        # The timed-out handlers that have not ended. A new job would delay their kill.
+        self._timed_out: set[HandlerCall[Delivery]] = set()
         # The jobs whose unconfirmed outcomes the supervisor could not send.
         self._unsaved: set[Delivery] = set()
         self._sharing = threading.Lock()
-        self._sending = threading.Lock()
+        # The garbage collector can close an output loop, which reports the end of its wait, during a send.
+        self._sending = threading.RLock()
         self._started_jobs = count(1)
         self._is_stopping = False
         self._is_retiring = False
@@ -171,20 +173,18 @@ class Child(Observer[Consumer]):
     ) -> None:
         if self._roster:
             flags = (CANCELED if is_canceled else 0) | (FAILED if limit else 0)
+            flags |= FINAL if limit and limit.is_final_for(delivery) else 0
             self._roster.mark_overdue(id(consumer), delivery, flags, limit)
         if not self.kill_after:
-            self._timed_out.setdefault(delivery.run, time.monotonic())
+            self._timed_out.add(delivery.run)
             self._reserve_slots()
 
     def note_returned(self, delivery: Delivery) -> None:
         if self._roster:
             self._roster.clear(delivery, OVERDUE)
-        if self._timed_out.pop(delivery.run, None):
+        if delivery.run in self._timed_out:
+            self._timed_out.discard(delivery.run)
             self._reserve_slots()
-
-    def has_hung_handler(self) -> bool:
-        cutoff = time.monotonic() - UNWIND_SECONDS
-        return any(each <= cutoff for each in self._timed_out.copy().values())
 
     def get_kept_at(self) -> float:
         return self._roster.kept_at if self._roster else super().get_kept_at()
@@ -196,6 +196,8 @@ class Child(Observer[Consumer]):
             sys.stdout.reconfigure(line_buffering=True)
         Consumer.observer = self
         if self._channel:
+            waits.on_change = self._send_wait
+            service_stop.watch()
             threading.Thread(
                 target=self._listen, args=[self._channel], name="rrmq-supervisor", daemon=True
             ).start()
@@ -203,7 +205,7 @@ class Child(Observer[Consumer]):
             threading.Thread(
                 target=self._reload, args=[self._reloader], name="rrmq-reloader", daemon=True
             ).start()
-        with stop_on_signals([self]):
+        with stop_on_signals([service_stop, self]):
             code = self._start()
             if self._reloader and code == SETUP_FAILED:
                 log.error("The workers start again when a source file changes.")
@@ -235,6 +237,8 @@ class Child(Observer[Consumer]):
                 elif kind == "busy":
                     self._busy = value
                     self._reserve_slots()
+                elif kind == "blocked":
+                    waits.set_blocked(set(value))
                 elif kind == "replaced":
                     self._is_replaced = True
                     self._start_retiring()
@@ -262,6 +266,11 @@ class Child(Observer[Consumer]):
         if self._channel:
             with self._sending, suppress(OSError):
                 self._channel.sendall(to_line(*message))
+
+    def _send_wait(self, wait: Wait) -> None:
+        if wait.call:
+            ends_at = None if wait.ends_at == math.inf else wait.ends_at
+            self._send("wait", wait.key, wait.call.deliveries[0].id, wait.target, ends_at)
 
     def _stop_within(self, timeout: float | None) -> None:
         self._is_stopping = True
@@ -344,6 +353,7 @@ class Child(Observer[Consumer]):
         limit = self._settings.hard_timeout
         while self._roster:
             self._roster.beat()
+            service_stop.sample()
             if limit and signal.getsignal(signal.SIGALRM) is signal.SIG_DFL:
                 # The default action of the alarm needs neither the GIL nor a living supervisor.
                 signal.alarm(min(math.ceil(limit) + ORPHAN_SECONDS, 2**31 - 1))
@@ -363,6 +373,12 @@ def _keep_from_forks(descriptor: int) -> None:
     os.register_at_fork(after_in_child=close)
 
 
+def _leave_command() -> None:
+    """Keeps a forked child from reporting to the supervisor."""
+    Consumer.observer = Observer()
+    waits.on_change = None
+
+
 def main(
     descriptors: list[int] | None, settings: Settings, suspects: list[str], busy: dict[str, int]
 ) -> None:
@@ -374,5 +390,5 @@ def main(
         os.set_inheritable(descriptor, False)
     _keep_from_forks(lifeline)
     suspect_ids.update(suspects)
-    os.register_at_fork(after_in_child=lambda: setattr(Consumer, "observer", Observer()))
+    os.register_at_fork(after_in_child=_leave_command)
     sys.exit(Child(settings, socket.socket(fileno=channel), Roster(roster), busy).run())

@@ -130,6 +130,8 @@ class ChildProcess:
                     self.jobs.workers[key] = WorkerClient(topic, client)
                 case ["retire", busy]:
                     self.busy = busy
+                case ["wait", key, id, target, ends_at]:
+                    self.jobs.note_wait(key, id, target and tuple(target), ends_at)
                 case ["stopped"]:
                     self.has_stopped = True
         return bool(data)

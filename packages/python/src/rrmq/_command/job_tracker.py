@@ -7,17 +7,19 @@ therefore end a timed-out handler, or keep the leases during such a call.
 import asyncio
 import math
 from collections import Counter
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from time import monotonic
+from typing import NamedTuple
 
 from .._common.log import log
 from .._consuming.job_timeout import UNWIND_SECONDS
 from .._handlers.reports import describe_job
 from .._handlers.settlements import Kind
 from .leases import WorkerClient, extend_leases, settle_leases
-from .protocol import BEAT_SECONDS, EXIT_SECONDS
+from .protocol import BEAT_SECONDS, EXIT_SECONDS, JobRef
 from .roster import (
     FAILED,
+    FINAL,
     FINISHED,
     LAST_ATTEMPT,
     LEASED,
@@ -42,6 +44,16 @@ HOOK_SECONDS_MAX = 30
 READING_SHARE_MAX = 0.05
 
 
+# The target of each wait, by its key. Without a target, a job waits for its own children.
+Targets = dict[int, JobRef | None]
+
+
+class _Wait(NamedTuple):
+    job_id: str
+    target: JobRef | None
+    ends_at: float
+
+
 class JobTracker:
     def __init__(self, roster: Roster, hard_timeout: float | None, kill_after: float | None) -> None:
         self.workers: dict[int, WorkerClient] = {}
@@ -55,7 +67,17 @@ class JobTracker:
         self._silent_seconds = 0.0
         self._has_given_up = False
         self._extending: asyncio.Task[None] | None = None
+        self._waits: dict[int, _Wait] = {}
+        # The waits that depend on a hung job of this child, and from when they no longer delay its kill.
+        self.blocked: dict[int, float] = {}
+        # The calls of the handlers that have such a wait.
+        self._blocked_calls: set[object] = set()
         roster.beat()
+
+    @property
+    def needs_search(self) -> bool:
+        """Whether a handler may be waiting for a hung job of this child."""
+        return bool(self._waits and self._kill_after is None and self.list_blocking())
 
     def review(self) -> None:
         """Reads the roster, unless the child is healthy and has no hard timeout."""
@@ -69,7 +91,44 @@ class JobTracker:
             self._read(RUNNING)
         else:
             self._jobs = []
+        self._review_blocked()
         self._next_read_at = now + (monotonic() - now) / READING_SHARE_MAX
+
+    def note_wait(self, key: int, job_id: str, target: JobRef | None, ends_at: float | None) -> None:
+        if ends_at == 0:
+            self._waits.pop(key, None)
+        else:
+            self._waits[key] = _Wait(job_id, target, ends_at or math.inf)
+
+    def note_blocked(self, found: Mapping[int, list[Entry]]) -> None:
+        """Takes the hung jobs that each wait depends on. The child gets time to report a final failure."""
+        now = monotonic()
+        self.blocked = {
+            key: self.blocked.get(key, now + EXIT_SECONDS) if all(each.has(FINAL) for each in hung) else 0
+            for key, hung in found.items()
+        }
+
+    def list_blocking(self) -> list[Entry]:
+        """Returns the hung jobs that have no outcome until the child is killed."""
+        waiting = {each.job_id for each in self._waits.values() if each.ends_at > self._read_at}
+        unsettled = (each for each in self.list_hung() if each.has(LEASED) and not each.has(FINISHED))
+        # A late handler that is waiting has not frozen the process.
+        return [each for each in unsettled if each.has(OVERDUE) or each.id not in waiting]
+
+    def read_working(self) -> dict[Entry, Targets]:
+        """Returns the started jobs that are not hung, with the open waits of their handlers."""
+        blocking, now = {each.id for each in self.list_blocking()}, monotonic()
+        jobs = [each for each in self._roster.read(STARTED) if each.worker in self.workers]
+        calls = {each.id: each.call for each in jobs}
+        targets: dict[object, Targets] = {}
+        for key, wait in self._waits.items():
+            if wait.ends_at > now and wait.job_id in calls:
+                targets.setdefault(calls[wait.job_id], {})[key] = wait.target
+        working = (each for each in jobs if each.has(LEASED) and not each.has(OVERDUE))
+        return {each: targets.get(each.call, {}) for each in working if each.id not in blocking}
+
+    def refer_to(self, job: Entry) -> JobRef:
+        return self.workers[job.worker].topic, job.id
 
     def read_remains(self) -> None:
         """Reads every job of a child that has exited."""
@@ -89,7 +148,8 @@ class JobTracker:
 
     def list_hung(self) -> list[Entry]:
         """Returns the handlers whose grace period is over, even if the child could not notice the timeout."""
-        return [each for each in self._jobs if self._read_at >= self._find_grace_end(each)]
+        late = (each for each in self._jobs if self._read_at >= self._find_grace_end(each))
+        return [each for each in late if each.call not in self._blocked_calls]
 
     def list_running(self) -> list[Entry]:
         """Returns the handlers and hooks that are running, except for those of failed jobs."""
@@ -107,7 +167,9 @@ class JobTracker:
             return False
         if self._kill_after is not None or has_stopped:
             return True
-        others = [each for each in self._jobs if each not in hung]
+        others = [each for each in self._jobs if each not in hung and each.call not in self._blocked_calls]
+        if self._blocked_calls and not others:
+            return True
         handlers = [each for each in others if each.has(RUNNING | LEASED) or each.has(OVERDUE)]
         if any(self._find_grace_end(each) < math.inf for each in handlers):
             return False
@@ -131,7 +193,8 @@ class JobTracker:
         """Returns the jobs of the late handler, or all the jobs that may have frozen the process."""
         # The late handler may only be waiting for the one that has frozen the process.
         if self._is_frozen and late.id not in suspects:
-            return [late, *(each for each in self._jobs if each.has(RUNNING) and each != late)]
+            running = (each for each in self._jobs if each.has(RUNNING) and each != late)
+            return [late, *(each for each in running if each.call not in self._blocked_calls)]
         return [late, *(each for each in self._jobs if each.call == late.call and each.token != late.token)]
 
     def is_fatal(self, culprit: Entry, *, is_hard: bool) -> bool:
@@ -197,6 +260,14 @@ class JobTracker:
             return job.overdue_at + self._grace
         # If the handler holds the GIL, the child cannot report the timeout.
         return job.started_at + job.timeout + FROZEN_SECONDS + self._grace if job.has(RUNNING) else math.inf
+
+    def _review_blocked(self) -> None:
+        self._blocked_calls = set()
+        if self.blocked and not self.needs_search:
+            self.blocked = {}
+        waits = (self._waits.get(key) for key, since in self.blocked.items() if since <= self._read_at)
+        ids = {each.job_id for each in waits if each and each.ends_at > self._read_at}
+        self._blocked_calls = {each.call for each in self._jobs if each.id in ids and not each.has(OVERDUE)}
 
     def _read(self, flags: int) -> None:
         # A job can appear in the roster before the message about its worker has been read.

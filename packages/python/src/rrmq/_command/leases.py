@@ -41,7 +41,7 @@ class WorkerClient:
 
     async def post(self, action: str, *, is_ahead: bool = False, **body: object) -> bool:
         """Returns whether the cluster has responded."""
-        transport = self._connect(EXIT_SECONDS)
+        transport = self.connect(EXIT_SECONDS)
         headers = {**transport.worker_header, **({"Prefer": "fetch=ahead"} if is_ahead else {})}
         try:
             await transport.request(topic_path(self.topic, action), encode(body), headers=headers)
@@ -59,7 +59,7 @@ class WorkerClient:
         The cluster counts a repeated settlement once.
         """
         settlements = {job: _to_settlement(job) for job in jobs}
-        transport = self._connect(seconds)
+        transport = self.connect(seconds)
         settler = Settler(transport, self.topic, _ignore, _ignore, _ignore)
         settler.unsent.extend(settlements.values())
         # A release would repeat a job without counting the crash, even with `max_crashes=1`.
@@ -72,7 +72,7 @@ class WorkerClient:
             await transport.close()
         return [job for job, each in settlements.items() if each.delivery.ended_as]
 
-    def _connect(self, timeout: float) -> Transport:
+    def connect(self, timeout: float) -> Transport:
         context = None
         if self.client["authorities"]:
             context = create_ssl_context()

@@ -2,11 +2,12 @@
 
 The supervisor sends `stop` with a timeout, `suspects` with the IDs of jobs that must run alone, and `busy`
 with the number of slots per topic that the child's predecessors still use. It sends `replaced` when it starts
-a replacement because of a timed-out handler.
+a replacement because of a timed-out handler, and `blocked` with the keys of the waits that depend on one.
 
 A child sends `worker` for each of its workers, and `stopped` once all of them have stopped. After
 `--max-jobs`, it sends `retire` with its own busy slots to ask for a replacement. Once it has one for either
-reason, it sends `retire` whenever those slots change.
+reason, it sends `retire` whenever those slots change. It sends `wait` when a handler starts or stops waiting
+for another job.
 
 The child's jobs are in its roster instead of in messages.
 """
@@ -25,6 +26,9 @@ RELOADED = 75
 BEAT_SECONDS = 0.1
 # The time that a process gets to release its jobs and to run its exit hooks.
 EXIT_SECONDS = 5.0
+
+# The topic and the ID of a job.
+JobRef = tuple[str, str]
 
 
 @dataclass(frozen=True)

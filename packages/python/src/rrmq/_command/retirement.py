@@ -12,7 +12,7 @@ from .._consuming.consumer import Consumer
 
 # Most jobs end within this time, and their process then never runs beside its replacement.
 HANDOVER_SECONDS = 1.0
-# After this long, handlers that only wait for a durable call continue in another process.
+# After this long, handlers that only wait outside a step function continue in another process.
 WAITING_SECONDS_MAX = 10
 REVIEW_SECONDS = 0.02
 
@@ -24,6 +24,14 @@ def share_slots(consumers: list[Consumer], busy: Mapping[str, int]) -> list[int]
         shares.append(min(left[consumer.codec.name], consumer.concurrency))
         left[consumer.codec.name] -= shares[-1]
     return shares
+
+
+def _is_working(consumer: Consumer) -> bool:
+    slots = consumer.slots
+    with slots.lock:
+        return bool(slots.running or consumer.hooks.running) or any(
+            each.is_in_nested_wait for each in slots.idle
+        )
 
 
 async def finish_jobs(
@@ -38,7 +46,7 @@ async def finish_jobs(
     while True:
         seconds = monotonic() - started_at
         workers = [each for each in consumers if each.parent is None]
-        is_working = any(each.slots.running or each.hooks.running for each in consumers)
+        is_working = any(map(_is_working, consumers))
         if not is_working and (paused.done() or seconds > WAITING_SECONDS_MAX):
             return
         busy = Counter[str]()

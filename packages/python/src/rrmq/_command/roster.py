@@ -45,6 +45,8 @@ BATCHED = 512
 ORDERED = 1024
 # The roster has the job's outcome.
 FINISHED = 2048
+# No job can follow the timed-out one, so the child reports its failure as soon as another job waits.
+FINAL = 4096
 # An entry is free without any of these flags.
 _IN_USE = LEASED | RUNNING | OVERDUE
 

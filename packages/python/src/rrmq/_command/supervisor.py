@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Iterable
 from time import monotonic
 
 from .._common.log import log
+from .blocked_waits import track_blocked_waits
 from .child_process import TICK_SECONDS, ChildProcess
 from .protocol import EXIT_SECONDS, RELOADED, SETUP_FAILED, WORKER_REFUSED, Settings
 from .roster import CANCELED, OVERDUE, Entry
@@ -55,6 +56,7 @@ class Supervisor:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._processes: set[ChildProcess] = set()
+        self._searches: dict[ChildProcess, asyncio.Task[None]] = {}
         self._suspects: deque[str] = deque(maxlen=SUSPECTS_MAX)
         self._is_stopping = False
         self._kill_at = math.inf
@@ -117,6 +119,7 @@ class Supervisor:
         self._processes.add(process)
         jobs = process.jobs
         is_told = is_hurried = is_replaced = False
+        blocked: list[int] = []
         while (code := process.popen.poll()) is None:
             if self._kill_at < math.inf and not is_hurried:
                 is_told = is_hurried = True
@@ -129,6 +132,9 @@ class Supervisor:
                 )
                 process.send("stop", None)
             jobs.review()
+            self._search_waits(process)
+            if blocked != (blocked := list(jobs.blocked)):
+                process.send("blocked", blocked)
             hung = jobs.list_hung()
             if jobs.is_kill_due(has_stopped=process.has_stopped):
                 return await self._end_hung(process, hung)
@@ -152,6 +158,15 @@ class Supervisor:
         await jobs.settle(None, is_hard=False, releases=False)
         return code
 
+    def _search_waits(self, process: ChildProcess) -> None:
+        """Keeps one search running while the handlers of a process may be waiting for its hung job."""
+        search = self._searches.get(process)
+        if search and search.done():
+            del self._searches[process]
+        if process not in self._searches and process.jobs.needs_search:
+            trackers = [each.jobs for each in self._processes]
+            self._searches[process] = asyncio.create_task(track_blocked_waits(process.jobs, trackers))
+
     def _replace(self, process: ChildProcess, hung: Entry) -> None:
         """Lets a process with a hung handler finish its other jobs, while another one takes the new jobs."""
         text = (
@@ -168,6 +183,8 @@ class Supervisor:
         It then settles the jobs that the process had finished, so that they do not run again.
         """
         self._processes.remove(process)
+        if search := self._searches.pop(process, None):
+            search.cancel()
         await process.close()
         process.jobs.read_remains()
         await process.jobs.settle_finished(EXIT_SECONDS if self._is_stopping else OUTCOMES_SECONDS_MAX)

@@ -1,9 +1,12 @@
 """Holds the leases of one consumer. It takes each job's outcome once, and sends it after the job's output."""
 
+import asyncio
 from concurrent.futures import Future
+from contextlib import suppress
 from time import monotonic
 from typing import Any, Protocol
 
+from .._common.contract import LEASE_MS_MIN
 from .._common.log import log
 from .._errors import RrmqError
 from .._handlers.failures import Outdated
@@ -11,6 +14,7 @@ from .._handlers.settlements import CANCELED_CODES, LOST_CODES, Settlement, fail
 from .._messages.codec import TopicCodec, encode, with_field
 from .._messages.delivery import Delivery, OutcomeState
 from .._platform.loop import submit
+from .._platform.service_stop import service_stop
 from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
 from .batches.ordered_batch import OrderedBatch
 from .completion_hooks import CompletionHooks
@@ -53,7 +57,7 @@ class ConsumerLeases:
         self.suspending = self.extender.suspending
         # The jobs whose latest progress is unsent.
         self.progress: set[Delivery] = set()
-        # The jobs whose settlements wait for their output.
+        # The jobs whose settlements wait for their output, or for a stop signal.
         self.preparing: dict[Delivery, Future[None]] = {}
         # The jobs of ordered batches, until the last outcome of their batch has been sent.
         self.orders: dict[Delivery, OrderedBatch] = {}
@@ -162,12 +166,13 @@ class ConsumerLeases:
         """Passes an outcome to the settler. Only `conclude` and `OrderedBatch` call it, with the lock."""
         delivery = settlement.delivery
         delivery.outcome = "sent"
-        self._parts.observer.note_decided(self._parts, settlement)
+        if settlement.stop_seconds != 0:
+            self._parts.observer.note_decided(self._parts, settlement)
         if delivery in self.progress:
             self.flush_progress(delivery)
         if settlement.has_large_result:
             self._large_results.add(delivery)
-        if delivery.has_emitted:
+        if delivery.has_emitted or settlement.stop_seconds is not None:
             self.preparing[delivery] = submit(self._prepare(settlement))
         else:
             self.settler.unsent.append(settlement)
@@ -189,7 +194,7 @@ class ConsumerLeases:
             self._parts.ticker.plan_tick()
 
     async def _prepare(self, settlement: Settlement) -> None:
-        """Queues a settlement once the job's output is stored."""
+        """Queues a settlement once the job's output is stored, unless a stop has made it a crash."""
         delivery = settlement.delivery
         try:
             if output := delivery.output:
@@ -199,10 +204,25 @@ class ConsumerLeases:
         except Exception as error:
             if settlement.kind == "ack":
                 settlement = self._withhold_ack(delivery, error)
+        if settlement.stop_seconds:
+            await asyncio.sleep(settlement.stop_seconds)
+        if is_crash := settlement.stop_seconds is not None and service_stop.has_hit_subprocess:
+            await self._abandon(delivery)
         with self._lock:
-            self.settler.unsent.append(settlement)
+            if not is_crash:
+                self.settler.unsent.append(settlement)
             del self.preparing[delivery]
         self._parts.ticker.notify()
+
+    async def _abandon(self, delivery: Delivery) -> None:
+        """Lets a lease expire as soon as possible, because only an expiry counts as a crash."""
+        text = "The failure of job %s in %r counts as a crash, because its subprocess may have been signaled."
+        log.warning(f"{text} Send the stop signal only to the main process.", delivery.id, self._topic)
+        self._forget(delivery)
+        transport, body = self._parts.transport, encode({"tokens": [delivery.token], "leaseMs": LEASE_MS_MIN})
+        with suppress(RrmqError):
+            path = topic_path(self._topic, "extend")
+            await transport.request(path, body, headers=transport.worker_header, timeout=SILENCE_SECONDS)
 
     def _withhold_ack(self, delivery: Delivery, error: Exception) -> Settlement:
         if isinstance(error, RrmqError) and error.code == "member-outdated":

@@ -17,12 +17,13 @@ from collections.abc import Sequence
 from time import monotonic
 from typing import Literal, Protocol
 
-from .._common.log import log, log_safely
+from .._common.log import log_safely
 from .._handlers.failures import is_rejection, summarize
 from .._handlers.reports import report_batch_failure
 from .._handlers.settlements import Settlement, make_settlement
 from .._messages.delivery import NO_RUN, Delivery
 from .._messages.handler_call import HandlerCall, Signal
+from .._messages.waits import Wait, waits
 from .batches.ordered_batch import OrderedBatch
 from .isolation import Isolation
 from .observer import TimeLimit
@@ -51,7 +52,7 @@ class HandlerRun(HandlerCall[Delivery]):
     # a request waits for the cluster, and skips the time for which other handlers have blocked this one.
     stalled_at = math.inf
     excused_seconds = 0.0
-    _is_in_nested_wait = False
+    _nested_wait: Wait | None = None
     # When the run timed out, and the outcomes that then wait for `ended` under the worker command.
     _timed_out_at = math.inf
     _withheld: Sequence[Settlement] = ()
@@ -84,6 +85,11 @@ class HandlerRun(HandlerCall[Delivery]):
     def may_get_outcome(self) -> bool:
         """Whether a timeout or a stop still applies. A batch outlasts the outcomes of its jobs."""
         return self._timed_out_at == math.inf if self.is_batch else not self.deliveries[0].is_decided
+
+    @property
+    def is_in_nested_wait(self) -> bool:
+        """Whether a step function waits for a durable call. It would run again in another process."""
+        return self._nested_wait is not None
 
     def awaits_kill(self, now: float) -> bool:
         return self.kill_at is not None and now < self.kill_at
@@ -155,8 +161,10 @@ class HandlerRun(HandlerCall[Delivery]):
 
     def note_nested_wait(self, *, is_waiting: bool) -> None:
         """Stops or restarts the hard timeout of a run that keeps its slot while a step function waits."""
-        if is_waiting != self._is_in_nested_wait:
-            self._is_in_nested_wait = is_waiting
+        if is_waiting != self.is_in_nested_wait:
+            if self._nested_wait:
+                waits.end(self._nested_wait)
+            self._nested_wait = waits.begin(self, None) if is_waiting else None
             self._update_hard_timeout()
 
     def begin_stall(self) -> None:
@@ -192,20 +200,14 @@ class HandlerRun(HandlerCall[Delivery]):
                 for each in self.deliveries if self.signal.interruption else ():
                     self._schedule_kill(each, None)
                 return
-            # The run may only be waiting for a lock or an event loop that the hung handler blocks.
-            is_excused = parts.observer.has_hung_handler()
-            late = self._conclude_late(None if is_excused else limit)
+            late = self._conclude_late(limit)
         # Under the worker command, the key stays blocked until the handler has ended.
         ends_order = self.kill_at is None
         if self.is_batch:
             self._abort(ends_order=ends_order)
         # A slow report before the outcomes would give the handler time to complete the jobs.
-        for each in late if is_excused else ():
-            text = "Job %s in %r has timed out beside a hung handler, and runs again without a failure."
-            log.warning(text, each.id, parts.codec.name)
-        if not is_excused:
-            error = TimeoutError(limit.reason)
-            report_batch_failure(late, parts.codec.name, error, is_final=limit.kind == "reject")
+        error = TimeoutError(limit.reason)
+        report_batch_failure(late, parts.codec.name, error, is_final=limit.kind == "reject")
         if not self.is_batch:
             self._abort(ends_order=ends_order)
 
@@ -225,6 +227,12 @@ class HandlerRun(HandlerCall[Delivery]):
             if outcome.delivery.outcome == "withheld" and (call := outcome.find_failure()):
                 outcome.delivery.job = outcome.delivery.error = None
                 self._parts.hooks.add(*call)
+
+    def send_final_failures(self) -> None:
+        """Fails the timed-out jobs that nothing can follow, ahead of the kill. Call it with the lock."""
+        for outcome in self._withheld:
+            if outcome.delivery.outcome == "withheld" and self.limit.is_final_for(outcome.delivery):
+                self._parts.leases.conclude(outcome, also_from="withheld")
 
     def give_up(self) -> None:
         """Takes the slot from a handler that ignores its timeout. Call it with the lock."""
@@ -291,8 +299,8 @@ class HandlerRun(HandlerCall[Delivery]):
             if self.state in HOLDS_SLOT:
                 self._enter(state)
 
-    def _conclude_late(self, limit: TimeLimit | None) -> list[Delivery]:
-        """Fails the jobs that pay for a timeout, or releases them without `limit`, and returns them."""
+    def _conclude_late(self, limit: TimeLimit) -> list[Delivery]:
+        """Fails the jobs that pay for a timeout, and returns them."""
         self._timed_out_at = monotonic()
         payer = self.order.find_failing() if self.order else None
         late, withheld = [], []
@@ -301,8 +309,7 @@ class HandlerRun(HandlerCall[Delivery]):
                 self._schedule_kill(each, None)
                 continue
             late.append(each)
-            failure = limit and make_settlement(each, limit.kind, reason=limit.reason)
-            outcome = failure or Settlement(each, "release")
+            outcome = make_settlement(each, limit.kind, reason=limit.reason)
             if self._schedule_kill(each, limit):
                 # The lease keeps the retry and the later jobs of the key from starting beside the handler.
                 each.outcome = "withheld"
@@ -337,7 +344,7 @@ class HandlerRun(HandlerCall[Delivery]):
     def _update_hard_timeout(self) -> None:
         parts = self._parts
         with parts.slots.lock:
-            if self._is_in_nested_wait or self.stalled_at < math.inf:
+            if self._nested_wait or self.stalled_at < math.inf:
                 parts.observer.note_ended(self.deliveries[0])
             elif self.state in HOLDS_SLOT:
                 parts.observer.note_started(parts, self.deliveries[0], self.limit, is_new=False)

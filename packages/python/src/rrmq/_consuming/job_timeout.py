@@ -3,8 +3,12 @@
 import asyncio
 import math
 from itertools import chain
+from typing import Any
 
 from .._common.log import log
+from .._messages.delivery import Delivery
+from .._messages.handler_call import HandlerCall
+from .._messages.waits import waits
 from .handler_run import HandlerRun
 from .slots import Slots
 
@@ -26,6 +30,24 @@ def _share_loop(one: HandlerRun, other: HandlerRun) -> bool:
     return first is not None and second is not None and first.get_loop() is second.get_loop()
 
 
+def _find_loop(call: HandlerCall[Delivery]) -> asyncio.AbstractEventLoop | None:
+    return task.get_loop() if (task := call.task) else call.loop
+
+
+def _has_free_waiter(blocked_loops: set[asyncio.AbstractEventLoop]) -> bool:
+    """Returns whether code waits for a job, and could continue. That job may depend on a hung one."""
+    calls = (each.call for each in waits.list_open())
+    return any(
+        not (each and (each.signal.interruption or _find_loop(each) in blocked_loops)) for each in calls
+    )
+
+
+def _excuse(run: HandlerRun, seconds: float) -> None:
+    if seconds > 0:
+        run.count_from(run.started_at + seconds)
+        run.excused_seconds += seconds
+
+
 class JobTimeout:
     """Watches all runs of a consumer from the background loop, because a timer for each would cost more."""
 
@@ -36,11 +58,15 @@ class JobTimeout:
         self._is_supervised = kill_after is not None
         self._is_clogged = False
         self._checked_at = 0.0
+        # The task that was running on each event loop of a timed-out handler at the previous tick.
+        self._loop_tasks: dict[asyncio.AbstractEventLoop, asyncio.Task[Any]] = {}
 
     def enforce(self, now: float) -> bool:
         """Returns whether any slot has become free."""
         slots, running = self._slots, self._list_running()
-        self._excuse_blocks(running, now)
+        overdue = [run for each in active_timeouts for run in each._list_overdue()]
+        blocked_loops = self._find_blocked_loops(overdue)
+        self._excuse_blocks(running, now, overdue, blocked_loops)
         for run in running:
             if min(now, run.stalled_at) - run.started_at > run.limit.seconds:
                 run.time_out()
@@ -48,7 +74,24 @@ class JobTimeout:
             for run in (*slots.running, *slots.idle, *slots.hung) if self._is_supervised else ():
                 if run.kill_at is not None:
                     run.report_withheld(now - min(self._kill_after or math.inf, UNWIND_SECONDS) / 2)
+            if self._kill_after == 0 and slots.hung and _has_free_waiter(blocked_loops):
+                for run in list(slots.hung):
+                    run.send_final_failures()
         return self._replace_hung(now)
+
+    def _list_overdue(self) -> list[HandlerRun]:
+        """Returns the runs that the worker command kills unless they end."""
+        if not self._is_supervised:
+            return []
+        with self._slots.lock:
+            return [each for each in (*self._slots.running, *self._slots.hung) if each.kill_at is not None]
+
+    def _find_blocked_loops(self, overdue: list[HandlerRun]) -> set[asyncio.AbstractEventLoop]:
+        """Returns the event loops of these runs on which one task has been running since the last tick."""
+        loops = (task.get_loop() for each in overdue if (task := each.task))
+        previous = self._loop_tasks
+        self._loop_tasks = {loop: task for loop in loops if (task := asyncio.current_task(loop))}
+        return {loop for loop, task in self._loop_tasks.items() if previous.get(loop) is task}
 
     def _list_running(self) -> list[HandlerRun]:
         with self._slots.lock:
@@ -65,8 +108,18 @@ class JobTimeout:
             <= (BLOCK_SECONDS_MAX if seconds == math.inf else seconds)
         ]
 
-    def _excuse_blocks(self, running: list[HandlerRun], now: float) -> None:
-        """Stops the timeouts for the time in which another handler has held the GIL or their event loop."""
+    def _excuse_blocks(
+        self,
+        running: list[HandlerRun],
+        now: float,
+        overdue: list[HandlerRun],
+        blocked_loops: set[asyncio.AbstractEventLoop],
+    ) -> None:
+        """Stops the timeouts for the time in which another handler has held the GIL or their event loop.
+
+        A wait for a hung job of this process does not count either. The mere presence of one excuses nothing.
+        """
+        waiting = {each.call for each in waits.list_open() if each.is_blocked} if overdue else set()
         since, self._checked_at = self._checked_at, now
         others = active_timeouts - {self}
         has_ended_job = any(each._slots.left_at > since for each in others)
@@ -77,7 +130,12 @@ class JobTimeout:
             elapsed = now - max(since, run.started_at)
             was_frozen = elapsed >= FREEZE_SECONDS_MIN
             is_held_up = task is not None and asyncio.current_task(task.get_loop()) not in (None, task)
-            if seconds == math.inf or run.signal.interruption or not (was_frozen or is_held_up):
+            if seconds == math.inf or run.signal.interruption:
+                continue
+            if overdue and (was_frozen or run in waiting or _find_loop(run) in blocked_loops):
+                _excuse(run, elapsed)
+                continue
+            if not (was_frozen or is_held_up):
                 continue
             if foreign is None:
                 foreign = [job for each in others for job in each._list_on_time(now)]
@@ -88,9 +146,8 @@ class JobTimeout:
                 is_excused = has_ended_job or any(suspects)
             else:
                 is_excused = any(_share_loop(run, each) for each in suspects)
-            if is_excused and elapsed > 0:
-                run.count_from(run.started_at + elapsed)
-                run.excused_seconds += elapsed
+            if is_excused:
+                _excuse(run, elapsed)
 
     def _replace_hung(self, now: float) -> bool:
         slots, cutoff = self._slots, now - UNWIND_SECONDS

@@ -22,6 +22,10 @@ class TimeLimit(NamedTuple):
     def reason(self) -> str:
         return f"The handler did not finish within the job timeout of {self.seconds:g} s."
 
+    def is_final_for(self, job: Delivery) -> bool:
+        """Returns whether the timeout's failure lets neither a retry nor the next job of a key start."""
+        return (self.kind == "reject" or job.is_last_attempt) and job.fields.get("key") is None
+
 
 class Observer(Generic[C]):
     """Learns which jobs the consumers hold and run. The worker command overrides these methods."""
@@ -71,10 +75,6 @@ class Observer(Generic[C]):
 
     def note_returned(self, delivery: Delivery) -> None:
         """Learns that an overdue handler has ended. `note_ended` only says that its slot is not in use."""
-
-    def has_hung_handler(self) -> bool:
-        """Returns whether the process only finishes its jobs, because a handler has ignored its timeout."""
-        return False
 
     def get_kept_at(self) -> float:
         """Returns when a supervisor last extended the leases of the started jobs."""

@@ -112,6 +112,15 @@ def report_failure(delivery: Delivery, topic: str, error: BaseException, *, is_f
         (delivery.context or Context()).copy().run(_report_failure, delivery, topic, error, is_dead)
 
 
+def report_stopped(delivery: Delivery, topic: str, error: BaseException) -> None:
+    """Reports an error that counts as a crash instead of as a failure."""
+    delivery.reported = "failure"
+    with guarding("Logging"):
+        log.warning(
+            "Job %s failed while its service was stopping.", identify(delivery, topic), exc_info=error
+        )
+
+
 def report_batch_failure(
     deliveries: Sequence[Delivery], topic: str, error: BaseException, *, is_final: bool
 ) -> None:

@@ -57,6 +57,9 @@ class HandlerCall(Generic[D]):
     task: asyncio.Task[Any] | None = None
     thread_calls: set[Future[Any]] | None = None
 
+    # The event loop for which the call's thread waits. The task may not have started there yet.
+    loop: asyncio.AbstractEventLoop | None = None
+
     def __init__(self, deliveries: Sequence[D], signal: Signal) -> None:
         self.deliveries = deliveries
         self.signal = signal

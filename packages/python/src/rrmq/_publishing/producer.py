@@ -17,6 +17,7 @@ from .._messages.codec import Body, Result, TopicCodec, count_fitting, to_array
 from .._messages.delivery import note_wait
 from .._messages.result_reader import list_task_functions, read_result
 from .._messages.stored import describe_death
+from .._messages.waits import waits
 from .._platform.network import LimitReached
 from .._transport.transport import POLL_SECONDS, Transport, topic_path
 from .local_jobs import find_local_job, refuse_local_job
@@ -94,16 +95,19 @@ class BaseTopic(Generic[Body, Result]):
         note_wait(self.name)
         try:
             if timeout is None:
-                return await self._poll(id, math.inf, self._sender)
+                with waits.waiting_for(self.name, id):
+                    return await self._poll(id, math.inf, self._sender)
             if seconds := to_ms(timeout) / 1000:
                 poll = partial(self._poll, id, monotonic() + seconds)
-                return await self._sender.limit(max(seconds, RESPONSE_SECONDS), poll)
+                with waits.waiting_for(self.name, id):
+                    return await self._sender.limit(max(seconds, RESPONSE_SECONDS), poll)
             # This is an ordinary read, so an outage is not mistaken for an unfinished job.
             message = await self._sender.get(self._to_wait_path(id, 0))
             if message["state"] not in FINAL_STATES:
                 raise LimitReached
             return self._read_outcome(id, message)
         except LimitReached:
+            waits.note_read(self.name, id, is_finished=False)
             text = f'Job {id} in topic "{self.name}" did not finish in time. It was not cancelled.'
             failure = RrmqError(text, "timeout", retryable=True)
         except RrmqError as error:

@@ -268,6 +268,9 @@ class TaskLoop:
         """Returns whether the call has ended. Otherwise, it withdraws the call unless that has started."""
         hint_at = monotonic() + BLOCKED_HINT_SECONDS
         _calls.add(call)
+        owner, outer_loop = call.owner, call.owner.loop if call.owner else None
+        if owner:
+            owner.loop = call.loop
         try:
             post(call.loop, start, call)
             while True:
@@ -281,6 +284,8 @@ class TaskLoop:
                     self._warn_of_blocking()
         finally:
             _calls.remove(call)
+            if owner:
+                owner.loop = outer_loop
 
     def _is_unavailable(self, loop: Loop) -> bool:
         consumer = current_consumer.get()

@@ -18,7 +18,8 @@ from .._common.durations import Duration, to_ms
 from .._common.json import parse_value
 from .._common.log import log
 from .._errors import RrmqError
-from .._messages.delivery import note_wait
+from .._messages.delivery import current_call, note_wait
+from .._messages.waits import waits
 from .._platform.loop import WAKE_SECONDS, submit
 from .._platform.network import run_blocking
 from .._publishing.local_jobs import refuse_local_job
@@ -85,6 +86,7 @@ class OutputReader:
         self._transport = transport
         self._subject = f'The output of job {id} in topic "{topic}"'
         self._options = options
+        self._target = (topic, id)
         self._skips = options.get("on_superseded") is None
         self._yielded: set[int] = set()
         self._open = partial(
@@ -101,6 +103,7 @@ class OutputReader:
         items: queue.Queue[Item] = queue.Queue()
         stream = self._open(items.put)
         work = partial(run_blocking, stream.run(self._transport))
+        wait = waits.begin(current_call.get(), self._target)
         try:
             threading.Thread(target=work, name="rrmq-output", daemon=True).start()
             while events := self._take(items):
@@ -112,6 +115,7 @@ class OutputReader:
                     else:
                         self._notify(*event)
         finally:
+            waits.end(wait)
             # The thread closes its connection at the next event or keep-alive.
             stream.is_closed = True
 
@@ -122,6 +126,7 @@ class OutputReader:
         download, timer = submit(stream.run(self._transport)), None
         if self._deadline < math.inf:
             timer = loop.call_later(self._deadline - monotonic(), items.put_nowait, self._create_timeout())
+        wait = waits.begin(current_call.get(), self._target)
         try:
             while events := await items.get():
                 if isinstance(events, Exception):
@@ -133,6 +138,7 @@ class OutputReader:
                     elif inspect.isawaitable(result := self._notify(*event)):
                         await result
         finally:
+            waits.end(wait)
             stream.is_closed = True
             download.cancel()
             if timer:

@@ -13,6 +13,7 @@ from ..._handlers.reports import observing_batch, report_batch_failure
 from ..._handlers.returned import UnfinishedWork
 from ..._messages.delivery import current_call
 from ..._platform.loop import await_on, block_on
+from ..._platform.service_stop import service_stop
 from ..._steps.host import StepHost
 from ..consumer import Consumer
 from ..context import isolate
@@ -66,7 +67,7 @@ def _fail_rest(run: HandlerRun, jobs: Jobs, error: BaseException) -> None:
         failing = run.order.find_failing()
         unsettled = [job for job in unsettled if job._delivery is failing]
     is_failure = not isinstance(error, Snooze)
-    if is_failure and len(unsettled) > 1:
+    if is_failure and len(unsettled) > 1 and not service_stop.has_hit_subprocess:
         deliveries = [job._delivery for job in unsettled]
         report_batch_failure(deliveries, first.topic, error, is_final=is_rejection(error, None))
         reason = describe(error)

@@ -72,8 +72,10 @@ class BaseBatchJob(BaseJob[Body]):
         else:
             rejection = Reject(reason or f"The handler called {kind}().")
             error, text = rejection if kind == "reject" else RuntimeError(rejection), describe(rejection)
+        settlement = make_settlement(self._delivery, kind, reason=text, **fields)
+        settlement.stop_seconds = self._assess_stop(error)
         report_failure(self._delivery, self.topic, error, is_final=kind == "reject")
-        self._consumer.leases.conclude(make_settlement(self._delivery, kind, reason=text, **fields))
+        self._consumer.leases.conclude(settlement)
 
     def _settle(self, value: object, error: BaseException | None) -> None:
         super()._settle(value, error)

@@ -1,0 +1,137 @@
+"""The application whose jobs wait for a hung job, or share a process with one."""
+
+import asyncio
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+from kill_after_app import freeze, note, wait_for_file
+
+import rrmq
+
+TIMEOUT_SECONDS = 0.5
+NEIGHBOR_SECONDS = 4
+
+
+def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
+    client = rrmq.connect(urls)
+    jobs = client.topic(topic)
+    async_jobs = rrmq.connect_async(urls).topic(topic)
+
+    @jobs.task(name="child", timeout=TIMEOUT_SECONDS)
+    def child(way: str) -> str:
+        """Hangs in its first attempt."""
+        if note("child") == 1:
+            freeze() if way == "freeze" else time.sleep(120)
+        return "result"
+
+    @jobs.task(name="blocking-child", timeout=TIMEOUT_SECONDS)
+    async def blocking_child(way: str) -> str:
+        note("child")
+        time.sleep(120)
+        return "result"
+
+    @jobs.task(name="gated")
+    def gated(way: str) -> str:
+        note("gated")
+        wait_for_file("child-gate")
+        return "result"
+
+    @jobs.task(name="middle")
+    def middle(options: dict[str, Any]) -> object:
+        return middle.job.call("child", jobs, rrmq.Message({"args": ["sleep"]}, **options))
+
+    def poll(id: str) -> object:
+        while (message := jobs.message(id)).state not in ("completed", "dead"):
+            time.sleep(0.1)
+        return jobs.wait_for(message.id)
+
+    def follow(id: str) -> object:
+        list(jobs.output(id))
+        return jobs.wait_for(id)
+
+    def in_pool(id: str) -> object:
+        with ThreadPoolExecutor() as pool:
+            return pool.submit(jobs.wait_for, id).result()
+
+    def wait(job: rrmq.Job[Any], way: str, options: dict[str, Any]) -> object:
+        body = {"args": [way]}
+
+        def publish() -> str:
+            return jobs.publish(body, **{"dedup_id": "child", **options}).id
+
+        ways: dict[str, Callable[[], object]] = {
+            "call": lambda: job.call("child", jobs, rrmq.Message(body, **options)),
+            "call_many": lambda: job.call_many("children", jobs, [rrmq.Message(body, **options)])[0],
+            "grandchild": lambda: job.call("middle", middle, options),
+            "wait_for": lambda: jobs.wait_for(publish()),
+            "freeze": lambda: jobs.wait_for(publish()),
+            "dedup": lambda: publish() and jobs.wait_for("dedup:child"),
+            "poll": lambda: poll(publish()),
+            "output": lambda: follow(publish()),
+            "pool": lambda: in_pool(publish()),
+            "behind": lambda: publish() and jobs.publish_and_wait(body, **options),
+        }
+        try:
+            return ways[way]()
+        except rrmq.JobFailed:
+            note("fallback")
+            wait_for_file("parent-gate")
+            return "fallback"
+
+    @jobs.task(name="parent")
+    def parent(way: str, options: dict[str, Any]) -> object:
+        note("parent")
+        return parent.job.step("wait", wait, parent.job, way, options)
+
+    jobs.task(name="timed-parent", timeout=NEIGHBOR_SECONDS)(parent.func)
+
+    @jobs.task(name="async-parent")
+    async def async_parent(way: str, options: dict[str, Any]) -> object:
+        note("parent")
+        job, body = async_parent.job, {"args": [way]}
+        try:
+            if way == "call":
+                return await job.step("wait", lambda: job.call("child", jobs, rrmq.Message(body, **options)))
+            id = await job.step("publish", lambda: jobs.publish(body, **options).id)
+            return await async_jobs.wait_for(id)
+        except rrmq.JobFailed:
+            return "fallback"
+
+    @jobs.task(name="crossing")
+    def crossing(name: str, other: str) -> object:
+        note(name)
+        wait_for_file(f"{other}.id")
+        with open(f"{other}.id") as file:
+            return jobs.wait_for(file.read())
+
+    @jobs.task(name="hang", timeout=TIMEOUT_SECONDS)
+    def hang(name: str) -> str:
+        if note(name) == 1:
+            time.sleep(120)
+        return "result"
+
+    @jobs.task(name="neighbor", timeout=NEIGHBOR_SECONDS)
+    async def neighbor(way: str) -> str:
+        if note("neighbor") == 1:
+            await asyncio.sleep(120)
+        return "result"
+
+    @jobs.task(name="threaded-neighbor", timeout=NEIGHBOR_SECONDS)
+    def threaded_neighbor(way: str) -> str:
+        if note("neighbor") == 1:
+            time.sleep(120)
+        return "result"
+
+    @jobs.task(name="late-freeze", timeout=TIMEOUT_SECONDS)
+    def late_freeze(way: str) -> None:
+        while not late_freeze.job.cancelled:
+            time.sleep(0.02)
+        freeze()
+
+    return rrmq.start_tasks(concurrency=concurrency, prefetch=0)
+
+
+def start_pair(urls: str, topic: str) -> list[rrmq.Worker]:
+    return start(urls, topic, 2)
