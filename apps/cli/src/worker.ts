@@ -32,7 +32,7 @@ export type Outcome =
   | { readonly kind: 'done'; readonly result?: string | undefined }
   /** The work is done, but its result cannot be stored. `reason` is a sentence. */
   | { readonly kind: 'dropped'; readonly reason: string }
-  /** The attempt did not start, so the message is released without counting a failure. */
+  /** The attempt did not start, or a stop has interrupted it, so the message is released without counting a failure. */
   | { readonly kind: 'skipped' }
   | { readonly kind: 'postponed'; readonly reason: string; readonly delayMs: number }
   | {

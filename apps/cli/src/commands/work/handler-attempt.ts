@@ -16,6 +16,7 @@ import { LEASE_TOKEN_VARIABLE } from '../consume/settle.ts';
 import { LINGER_MS_MAX } from './handler-output.ts';
 import { type HandlerExit, HandlerProcess } from './handler-process.ts';
 import { type PipeSupply, closePipe } from './pipes.ts';
+import type { StopWitness } from './stop-witness.ts';
 
 /** The exit code that a handler uses to request a later retry (`EX_TEMPFAIL`). */
 const RETRY_LATER = 75;
@@ -30,6 +31,7 @@ export interface HandlerSettings {
   readonly handler: readonly string[];
   readonly worker: string;
   readonly pipes: PipeSupply | undefined;
+  readonly witness: StopWitness;
   readonly retryAfter: number;
   readonly jobTimeout?: number;
   /** Whether standard output is the result. */
@@ -155,6 +157,11 @@ export class Handlers {
     const exit = await handler.ended.finally(() => clearTimeout(timer));
     const outcome = outcomeOf(exit, hasTimedOut, retryAfter);
     if (exit.cutOff.length > 0) this.#warnOfBackgroundOutput(run);
+    const hasFailedByItself = outcome.kind !== 'done' && !hasTimedOut && !handler.isStopping;
+    if (hasFailedByItself && (await this.#settings.witness.explains(exit))) {
+      control.log(`Job ${delivery.id} is released, because its handler got the stop signal too.`);
+      return { kind: 'skipped' };
+    }
     if (outcome.kind !== 'done' || outputBytes === 0) return outcome;
     if (exit.cutOff.includes('stdout') && delivery.keepsResult)
       return { kind: 'dropped', reason: 'A background process was still printing to the result.' };

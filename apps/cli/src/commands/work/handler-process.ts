@@ -86,6 +86,11 @@ export class HandlerProcess {
     return this.#hasExited;
   }
 
+  /** Whether the command has told the process to end. */
+  get isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
   /** Sends SIGTERM, followed by SIGKILL if the process does not exit in time. */
   async stop(): Promise<void> {
     this.#stopping.abort();

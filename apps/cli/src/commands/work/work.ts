@@ -8,8 +8,10 @@ import { type HandlerSettings, Handlers } from './handler-attempt.ts';
 import { TERM_MS } from './handler-process.ts';
 import { PipeSupply } from './pipes.ts';
 import { checkProgram } from './program-check.ts';
+import { StopWitness } from './stop-witness.ts';
 
-type WorkOptions = WorkerOptions & Omit<HandlerSettings, 'topic' | 'handler' | 'worker' | 'pipes'>;
+type WorkOptions = WorkerOptions &
+  Omit<HandlerSettings, 'topic' | 'handler' | 'worker' | 'pipes' | 'witness'>;
 
 export function addWorkCommand(program: RrmqCommand): void {
   const command = program
@@ -42,14 +44,25 @@ export function addWorkCommand(program: RrmqCommand): void {
       const worker = workerNameOf(io, options);
       const session = connect({ ...EXACT_BODIES, worker });
       const pipes = await openPipes(io);
-      const handlers = new Handlers(session, { ...options, topic, handler, worker, pipes });
+      const witness = new StopWitness(io.stop);
+      const handlers = new Handlers(session, {
+        ...options,
+        topic,
+        handler,
+        worker,
+        pipes,
+        witness,
+      });
       await runWorker(session, {
         ...options,
         topic,
         noun: 'handler',
         stopMs: TERM_MS,
         start: (delivery, control) => handlers.start(delivery, control),
-      }).finally(() => pipes?.close());
+      }).finally(() => {
+        pipes?.close();
+        witness.close();
+      });
     });
 }
 
@@ -98,6 +111,10 @@ after 5s, and their jobs are released without counting a failure. The
 command exits at most 2s later. A second Ctrl-C kills the handlers and waits up
 to 1s to release their jobs. A third Ctrl-C exits immediately. Windows
 has no SIGTERM, so a handler that must stop is terminated at once.
+
+If a service manager signals every process, as systemd does by default, the
+jobs of the handlers that then fail are released too. Set KillMode=mixed to let
+the handlers finish.
 
 Examples:
   $ rrmq work orders -c 8 -- ./handler
