@@ -141,6 +141,17 @@ def times_out_a_neighbor(story: Story, task: str, hung: str, *, is_excused: bool
     story.end()
 
 
+def runs_a_coroutine_that_could_not_start(story: Story) -> None:
+    start(story)
+    story.enqueue("patient-blocker", "sleep")
+    story.list_starts("child", 1)
+    # This keeps the neighbor from hanging when it starts. Its timeout must end after that of the blocker.
+    (story.folder / "neighbor.started").write_text("0\n")
+    time.sleep(2)
+    assert story.wait_for(story.enqueue("neighbor", "sleep"), "completed")["failures"] == 0
+    story.end()
+
+
 SCENARIOS: dict[str, Callable[[Story], None]] = {
     **{
         f"reports a final failure to {way}": partial(reports_a_final_failure, way=way)
@@ -178,6 +189,10 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     "counts the timeout of a thread beside a blocked loop": partial(
         times_out_a_neighbor, task="threaded-neighbor", hung="blocking-child", is_excused=False
     ),
+    "counts a timeout that outlasts a freeze": partial(
+        times_out_a_neighbor, task="patient-neighbor", hung="brief-freeze", is_excused=False
+    ),
+    "excuses a coroutine that could not start": runs_a_coroutine_that_could_not_start,
     "excuses a coroutine on a blocked loop": partial(
         times_out_a_neighbor, task="neighbor", hung="blocking-child", is_excused=True
     ),

@@ -146,7 +146,7 @@ def test_the_command(outcomes: dict[str, Future[None]], name: str) -> None:
 
 DJANGO_SETTINGS = """
 SECRET_KEY = "secret"
-INSTALLED_APPS = ["rrmq.django"]
+INSTALLED_APPS = ["rrmq.django", "videos"]
 RRMQ = {{"URLS": {urls!r}}}
 TASKS = {{"default": {{"BACKEND": "rrmq.django.tasks.Backend", "QUEUES": [{queue!r}]}}}}
 """
@@ -173,11 +173,12 @@ def test_a_django_task_does_not_finish_with_a_crash(
     story = Story(cluster, topic, tmp_path)
     cluster.api("PATCH", f"topics/{topic.name}", maxFailures=1, maxCrashes=3)
     (tmp_path / "settings.py").write_text(DJANGO_SETTINGS.format(urls=cluster.urls, queue=topic.name))
-    (tmp_path / "videos.py").write_text(DJANGO_TASKS.format(queue=topic.name))
+    (tmp_path / "videos").mkdir()
+    (tmp_path / "videos/tasks.py").write_text(DJANGO_TASKS.format(queue=topic.name))
     environment = {**os.environ, "PYTHONPATH": PYTHON_PATH, "DJANGO_SETTINGS_MODULE": "settings"}
-    code = "import django; django.setup(); import videos; videos.convert.enqueue()"
+    code = "import django; django.setup(); from videos.tasks import convert; convert.enqueue()"
     subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=environment, check=True)
-    command = [sys.executable, "-m", "django", "rrmq_worker", "videos"]
+    command = [sys.executable, "-m", "django", "rrmq_worker"]
     for is_first in (True, False):
         with subprocess.Popen(command, cwd=tmp_path, env=environment, text=True) as story.process:
             try:

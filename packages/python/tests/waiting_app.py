@@ -1,6 +1,7 @@
 """The application whose jobs wait for a hung job, or share a process with one."""
 
 import asyncio
+import ctypes
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -129,6 +130,16 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
         while not late_freeze.job.cancelled:
             time.sleep(0.02)
         freeze()
+
+    @jobs.task(name="brief-freeze", timeout=TIMEOUT_SECONDS)
+    def brief_freeze(way: str) -> None:
+        while not brief_freeze.job.cancelled:
+            time.sleep(0.02)
+        ctypes.PyDLL(None).sleep(2)
+        time.sleep(120)
+
+    jobs.task(name="patient-blocker", timeout=NEIGHBOR_SECONDS)(blocking_child.func)
+    jobs.task(name="patient-neighbor", timeout=2 * NEIGHBOR_SECONDS)(threaded_neighbor.func)
 
     return rrmq.start_tasks(concurrency=concurrency, prefetch=0)
 

@@ -168,6 +168,10 @@ class Child(Observer[Consumer]):
         if self._roster:
             self._roster.set_limit(delivery, limit)
 
+    def note_excused(self, delivery: Delivery, seconds: float) -> None:
+        if self._roster:
+            self._roster.move_start(delivery, seconds)
+
     def note_overdue(
         self, consumer: Consumer, delivery: Delivery, limit: TimeLimit | None, *, is_canceled: bool
     ) -> None:

@@ -188,6 +188,11 @@ class Roster:
             if (index := self._indexes.get(delivery)) is not None:
                 self._flags[index] = self._write_limit(index, limit)
 
+    def move_start(self, delivery: Delivery, seconds: float) -> None:
+        with self._lock:
+            if (index := self._indexes.get(delivery)) is not None:
+                self._started_at[index] += seconds
+
     def mark_spared(self, delivery: Delivery) -> None:
         with self._lock:
             if (index := self._indexes.get(delivery)) is not None:

@@ -33,6 +33,9 @@ from .receiver import ReceiverParts
 HandlerRunState = Literal["queued", "announcing", "running", "idle", "hung", "ended"]
 HOLDS_SLOT = ("running", "announcing", "queued")
 
+# The runs of this process that the worker command kills unless they end.
+overdue_runs: set["HandlerRun"] = set()
+
 
 class RunParts(ReceiverParts, Protocol):
     """The parts of a consumer that all of its runs share."""
@@ -48,10 +51,11 @@ class HandlerRun(HandlerCall[Delivery]):
     order: OrderedBatch | None = None
     # From when the worker command may kill the process. It is set by a timeout or a cancellation.
     kill_at: float | None = None
-    # The next three apply to `running`, and only the background loop changes them. The timeout stops while
+    # The next four apply to `running`, and only the background loop changes them. The timeout stops while
     # a request waits for the cluster, and skips the time for which other handlers have blocked this one.
     stalled_at = math.inf
     excused_seconds = 0.0
+    _granted_seconds = 0.0
     _nested_wait: Wait | None = None
     # When the run timed out, and the outcomes that then wait for `ended` under the worker command.
     _timed_out_at = math.inf
@@ -159,6 +163,13 @@ class HandlerRun(HandlerCall[Delivery]):
         if not self.is_batch:
             self.deliveries[0].started_at = time
 
+    def grant_excused_time(self) -> None:
+        """Moves the supervisor's deadline after a block. A limit ensures that a kill still comes."""
+        if (seconds := min(self.excused_seconds, self.limit.seconds) - self._granted_seconds) > 0:
+            self._granted_seconds += seconds
+            for each in self.deliveries:
+                self._parts.observer.note_excused(each, seconds)
+
     def note_nested_wait(self, *, is_waiting: bool) -> None:
         """Stops or restarts the hard timeout of a run that keeps its slot while a step function waits."""
         if is_waiting != self.is_in_nested_wait:
@@ -256,6 +267,7 @@ class HandlerRun(HandlerCall[Delivery]):
                     # The handler has not ended while a thread works for it.
                     schedule = parts.ticker.loop.call_soon_threadsafe
                     return calls[0].add_done_callback(lambda _: schedule(self._end_late))
+                overdue_runs.discard(self)
                 for outcome in self._withheld:
                     parts.leases.conclude(outcome, also_from="withheld")
             for each in self.deliveries:
@@ -325,6 +337,7 @@ class HandlerRun(HandlerCall[Delivery]):
         if observer.kill_after is None or job.is_overdue or self.state in ("hung", "ended"):
             return False
         job.is_overdue = True
+        overdue_runs.add(self)
         self.kill_at = self.kill_at or monotonic() + observer.kill_after
         observer.note_overdue(self._parts, job, limit, is_canceled=is_canceled)
         return True

@@ -9,7 +9,7 @@ from .._common.log import log
 from .._messages.delivery import Delivery
 from .._messages.handler_call import HandlerCall
 from .._messages.waits import waits
-from .handler_run import HandlerRun
+from .handler_run import HandlerRun, overdue_runs
 from .slots import Slots
 
 # The worker gives a handler that it has interrupted or unwound this long to run its `finally` blocks.
@@ -64,7 +64,7 @@ class JobTimeout:
     def enforce(self, now: float) -> bool:
         """Returns whether any slot has become free."""
         slots, running = self._slots, self._list_running()
-        overdue = [run for each in active_timeouts for run in each._list_overdue()]
+        overdue = list(overdue_runs.copy())
         blocked_loops = self._find_blocked_loops(overdue)
         self._excuse_blocks(running, now, overdue, blocked_loops)
         for run in running:
@@ -78,13 +78,6 @@ class JobTimeout:
                 for run in list(slots.hung):
                     run.send_final_failures()
         return self._replace_hung(now)
-
-    def _list_overdue(self) -> list[HandlerRun]:
-        """Returns the runs that the worker command kills unless they end."""
-        if not self._is_supervised:
-            return []
-        with self._slots.lock:
-            return [each for each in (*self._slots.running, *self._slots.hung) if each.kill_at is not None]
 
     def _find_blocked_loops(self, overdue: list[HandlerRun]) -> set[asyncio.AbstractEventLoop]:
         """Returns the event loops of these runs on which one task has been running since the last tick."""
@@ -132,10 +125,13 @@ class JobTimeout:
             is_held_up = task is not None and asyncio.current_task(task.get_loop()) not in (None, task)
             if seconds == math.inf or run.signal.interruption:
                 continue
-            if overdue and (was_frozen or run in waiting or _find_loop(run) in blocked_loops):
+            is_blocked = run in waiting or _find_loop(run) in blocked_loops
+            is_excused = is_blocked or (was_frozen and bool(overdue))
+            if is_excused:
                 _excuse(run, elapsed)
-                continue
-            if not (was_frozen or is_held_up):
+            if not (is_blocked or is_held_up):
+                run.grant_excused_time()
+            if is_excused or not (was_frozen or is_held_up):
                 continue
             if foreign is None:
                 foreign = [job for each in others for job in each._list_on_time(now)]

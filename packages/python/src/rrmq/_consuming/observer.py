@@ -68,6 +68,9 @@ class Observer(Generic[C]):
     def note_limit(self, delivery: Delivery, limit: TimeLimit) -> None:
         """Learns that a running job has got its own time limit."""
 
+    def note_excused(self, delivery: Delivery, seconds: float) -> None:
+        """Learns that another handler has blocked a running job for this long."""
+
     def note_overdue(
         self, consumer: C, delivery: Delivery, limit: TimeLimit | None, *, is_canceled: bool
     ) -> None:
