@@ -45,6 +45,8 @@ BATCHED = 512
 ORDERED = 1024
 # The roster has the job's outcome.
 FINISHED = 2048
+# No job can follow the timed-out one, so the child reports its failure as soon as another job waits.
+FINAL = 4096
 # An entry is free without any of these flags.
 _IN_USE = LEASED | RUNNING | OVERDUE
 
@@ -185,6 +187,11 @@ class Roster:
         with self._lock:
             if (index := self._indexes.get(delivery)) is not None:
                 self._flags[index] = self._write_limit(index, limit)
+
+    def move_start(self, delivery: Delivery, seconds: float) -> None:
+        with self._lock:
+            if (index := self._indexes.get(delivery)) is not None:
+                self._started_at[index] += seconds
 
     def mark_spared(self, delivery: Delivery) -> None:
         with self._lock:
