@@ -25,6 +25,7 @@ import {
 } from './support/some-durable-jobs.ts';
 import { someFilteredFollowUps, someUnattendedTopics } from './support/some-filtered-follow-ups.ts';
 import { someJobSteps } from './support/some-jobs.ts';
+import { someKeyCycleHistories } from './support/some-key-cycles.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
 import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { somePrioritySteps } from './support/some-priorities.ts';
@@ -170,6 +171,7 @@ describe('the machine', () => {
     ['any history with jobs that emit output and read signal queues', someConversationHistories],
     ['any history with calls of many children', someWideHistories],
     ['any history with jobs that hold their keys', someHeldKeyHistories],
+    ['any history with cycles of held keys and descendants that wait', someKeyCycleHistories],
     [
       'any history with jobs that keep their keys during calls and retries',
       someOrderedKeyHistories,

@@ -14,6 +14,7 @@ import type { Topic } from '../state/topics/topic.ts';
 import { withTopicNumber } from './scheduled-jobs.ts';
 import { markAwaitingKey, mustAwaitKey } from './steps/admitted-children.ts';
 import { isForgetting, reopenStep } from './steps/job-outcomes.ts';
+import { suspectHolders } from './steps/key-deadlocks.ts';
 import { OutputWriter } from './steps/output.ts';
 import { addMessage } from './transitions.ts';
 
@@ -47,6 +48,9 @@ export function addRerun(state: QueueState, topic: Topic, target: Topic, rerun: 
   addMessage(state, target, incoming, { waits, lifetime, awaitsKey });
   if (job?.step !== undefined) reopenStep(state, job.step, target, job);
   if (awaitsKey && job?.step !== undefined) markAwaitingKey(state, job.step);
+  // The parent may be waiting already, so no suspension would notice what the child now waits for.
+  if (job?.step !== undefined && has(state, 'completeSearches'))
+    suspectHolders(state, job.step.flow);
   if (original === undefined) return;
   noteLocation(state, original, target);
   if (job?.links?.formerId !== undefined) noteLocation(state, job.links.formerId, target);

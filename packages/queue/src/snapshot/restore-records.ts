@@ -10,6 +10,7 @@ import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
 import { ROW_ADDITIONS, hasExtras } from '../state/jobs/durable-rows.ts';
+import { SEARCH_FLOW } from '../state/jobs/search-rows.ts';
 import { type StoredLeases, leaseEnd } from '../state/leases/leases.ts';
 import { isOrdered } from '../state/messages/dead-order.ts';
 import { type StoreMeta, snapshotMeta } from '../state/persistence/meta-record.ts';
@@ -405,7 +406,7 @@ function ensureBounded(...counts: readonly number[]): void {
  * Returns the newest feature that a node needs to decode a record. A restore must reject a newer record, even if
  * its backup claims an older version, because the nodes that run an older release reject it too.
  */
-function recordFeature({ kind, value }: StoreRecord): Feature {
+function recordFeature({ kind, key, value }: StoreRecord): Feature {
   switch (kind) {
     case 'topic':
       return topicRecordFeature(value);
@@ -447,6 +448,8 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'deadOrder':
       return 'deadRetention';
     case 'flow':
+      if ((value.searchedIn ?? value.suspectIn ?? value.unsearchedFrom) !== undefined)
+        return 'completeSearches';
       if (value.calledIn !== undefined) return 'callingTopics';
       if ((value.children ?? value.countsAllChildren) !== undefined) return 'wideCalls';
       if (value.home !== undefined) return 'portableSteps';
@@ -461,6 +464,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
       if (value.reservedUntil !== undefined) return 'flowIdentity';
       return value.failures ? 'flowOutcomes' : 'base';
     case 'flowStep':
+      if (key.number === SEARCH_FLOW) return 'completeSearches';
       // All features of one version are equivalent here.
       if (value?.durable && ROW_ADDITIONS.isUsedBy(value.durable)) return 'thrownErrors';
       if (value?.digests !== undefined) return 'childDigests';
@@ -477,6 +481,7 @@ function recordFeature({ kind, value }: StoreRecord): Feature {
     case 'flowTask':
       if (value.kind === 'notify' || value.kind === 'delete' || value.kind === 'scan')
         return 'base';
+      if (value.kind === 'search') return 'completeSearches';
       if (value.kind === 'forget') return 'stepReruns';
       return value.kind === 'release' ? 'flowOutcomes' : 'durableSteps';
     default:

@@ -39,6 +39,8 @@ import {
   completedIndexRows,
   openIndexRows,
 } from '../state/jobs/job-index.ts';
+import { SEARCH_FLOW } from '../state/jobs/search-rows.ts';
+import { SearchStore } from '../state/jobs/search-store.ts';
 import { readDeadLetter } from '../state/messages/dead-letter-table.ts';
 import type { StoreRecord } from '../state/persistence/records.ts';
 import type { Rows } from '../state/persistence/rows.ts';
@@ -71,6 +73,7 @@ export const FLOW_SUMS = [
   'bytes of flows',
   'children of steps',
   'tasks that admit children',
+  'tasks that search for deadlocks',
 ] as const;
 
 export type FlowSum = (typeof FLOW_SUMS)[number];
@@ -222,6 +225,7 @@ export class JobChecker {
     if (kind === 'flow') return this.#takeFlow(FLOW_NUMBER_END - key.number, value);
     if (kind === 'flowTask') return this.#takeTask({ at: key.number, number: key.sequence }, value);
     const id = { flow: key.number, position: key.sequence };
+    if (id.flow === SEARCH_FLOW) return this.#takeSearchPart(id.position, key.part);
     if (value === undefined) return this.#takeStepPart(id, key.part);
     return isChildPosition(id.position) ? this.#takeChild(id, value) : this.#takeStep(id, value);
   }
@@ -235,6 +239,23 @@ export class JobChecker {
     if (flow.failures?.hold === 'queued') this.#expect('tasks that release flow steps', 1);
     if (flow.rerunFrom !== undefined) this.#expect('tasks that forget durable steps', 1);
     if (flow.open === 0) this.#expect('tasks that delete flows', 1);
+  }
+
+  /** Checks a row of the search for deadlocks. The flows that it names may have been deleted since. */
+  #takeSearchPart(position: number, part: number): void {
+    const { flows } = this.#context;
+    const pass = new SearchStore(this.#context).pass;
+    const unexpected = 'the search for deadlocks has an unexpected record';
+    ensure(pass !== undefined && pass.nextNumber <= flows.record.queued, unexpected);
+    if (part === StepPart.suspect) {
+      ensure(position > pass.taken && position <= pass.added, unexpected);
+      return this.#expect('records of flow steps', -1);
+    }
+    const isPath = part === StepPart.searchPath && pass.number > 0;
+    ensure(position === 0 && (isPath || part === StepPart.searchPass), unexpected);
+    if (isPath) return;
+    this.#expect('records of flow steps', pass.added - pass.taken);
+    this.#expect('tasks that search for deadlocks', 1);
   }
 
   #takeStepPart(id: StepId, part: number): void {
@@ -439,6 +460,7 @@ export class JobChecker {
       return this.#expect('tasks that release flow steps', flows.find(task.flow) ? -1 : 0);
     if (task.kind === 'timer' || task.kind === 'wake')
       return this.#expect('timers of durable steps', -1);
+    if (task.kind === 'search') return this.#expect('tasks that search for deadlocks', -1);
     if (task.kind === 'admit') return this.#context.updateSum('tasks that admit children', () => 0);
     if (task.kind !== 'notify' && task.kind !== 'scan') return;
     const verb = task.kind === 'notify' ? 'notify' : 'end';

@@ -9,6 +9,7 @@ import { type QueueResult, type Refused, messageId, refused } from '../../src/re
 import type { DurableStep } from '../../src/views/job-view.ts';
 import type { CallDigests } from '../../src/views/job-view.ts';
 import { charge } from './budget.ts';
+import { freeAncestors } from './deadlocks.ts';
 import { endTtl } from './expiry.ts';
 import {
   NEW_STEP,
@@ -362,6 +363,9 @@ export function applyUpdate(state: ReferenceState, job: WithFlow<Job>, update: U
     rejectPayload(state, step, invalid.reason);
   }
   readQueue(state, step);
+  const beginsWait =
+    kind === 'signal' && durable.phase === 'pending' && (!known || phase !== 'pending');
+  if (beginsWait && has(state, 'descendantSignals')) freeAncestors(state, job.flow);
 }
 
 export function startStep(

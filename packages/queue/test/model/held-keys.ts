@@ -70,6 +70,17 @@ export class HeldKeys {
     return [...this.#holding].some(({ message }) => message.key === key);
   }
 
+  isHeldBy(flow: Flow): boolean {
+    return this.#findHolder(flow) !== undefined;
+  }
+
+  /** Ends the hold of a job, unless the topic has asked for locks. Returns whether there was such a hold. */
+  giveWay({ flow, key }: Claim): boolean {
+    if (this.#topic.settings.keys?.holdWhileWaiting || !this.isHeldBy(flow)) return false;
+    this.#release(key, [flow]);
+    return true;
+  }
+
   tracked(key: Key): ModelMessage[] {
     const all = new Set([...this.#holding, ...this.#ancestors.keys()]);
     return [...all].filter(({ message }) => message.key === key);

@@ -10,6 +10,7 @@ import {
 import { type Refused, refused } from '../../src/results/result.ts';
 import { mustAwaitKey, waitForKey } from './admitted-children.ts';
 import { charge } from './budget.ts';
+import { suspect } from './deadlocks.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
   followChildren,
@@ -81,6 +82,7 @@ export function rerun(
     call.awaitingFrom = Math.min(call.awaitingFrom, call.children.indexOf(child));
     followChildren(state, child.parent);
   }
+  if (child && has(state, 'completeSearches')) suspect(state, child.flow);
   return added;
 }
 

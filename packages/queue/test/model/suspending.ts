@@ -1,5 +1,6 @@
 // What a suspension means for the key of a job. See `docs/internals/queue-rules.md#rates-and-held-keys`.
 import { has } from '@rrmq/contract/features';
+import { reviewSuspension } from './deadlocks.ts';
 import { ownStepOf, suspensionOf } from './flow-steps.ts';
 import { holdsDuringCalls } from './held-keys.ts';
 import { reviewInUse } from './key-review.ts';
@@ -35,6 +36,7 @@ export function suspend(state: ReferenceState, { topic, held }: Job, flow: Model
   if (holdsDuringCalls(topic, key)) topic.heldKeys.set(held, flow, isCalling ? 1 : null);
   topic.move(held, suspensionOf(flow, {}, blocks));
   if (blocks) reviewInUse(state, topic, key);
+  if (has(state, 'completeSearches')) return reviewSuspension(state, flow, isRetrying(flow));
   const awaited = listAwaitedHolders(state, { topic, held }, new Set());
   for (const claim of flow.claims ?? []) {
     const holder = awaited.find((each) => each.held.ownFlow === claim.flow.number);
@@ -43,7 +45,7 @@ export function suspend(state: ReferenceState, { topic, held }: Job, flow: Model
   }
 }
 
-/** Returns every job whose hold must end before a job can finish. */
+/** Returns every job whose hold must end before a job can finish. This serves the versions without `completeSearches`. */
 function listAwaitedHolders(
   state: ReferenceState,
   { topic, held }: Job,

@@ -141,14 +141,6 @@ describeRules('the key of a suspended job', (start) => {
     expect(drain(t)).toEqual(['other']);
   });
 
-  it('stays held while a child of another topic waits for a signal', async () => {
-    const t = await leased(NEW_TOPIC);
-    t.record('job', [call('a')], SUSPEND);
-    t.receive(1, { topic: 'u' });
-    t.record('a', [WAIT], { ...SUSPEND, topic: 'u' });
-    expect(drain(t)).toEqual([]);
-  });
-
   it.each([
     ['one topic', 't', 'l'],
     ['two topics', 'u', 'k'],

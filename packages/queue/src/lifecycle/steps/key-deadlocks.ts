@@ -1,111 +1,161 @@
 /*
- * Ends the holds that would deadlock. A job holds its key during child calls by default, so two jobs that call children
- * with each other's key must still finish. Such a cycle closes when its last job is suspended, which starts the search.
+ * Decides when to search for holds that would deadlock. A job holds its key during child calls by
+ * default, so two jobs that call children with each other's key must still finish.
+ *
+ * A suspension searches briefly. If that settles nothing, the holders among the job and its
+ * ancestors become *suspects*, and a background task examines them in *passes*. A pass examines each
+ * holder once, however many suspects wait for it and however often they were suspended. The job's later
+ * suspensions examine only its new steps, because any other new wait starts a search of its own.
  */
+import { has } from '@rrmq/contract/features';
+import { formerlyEndDeadlocks } from '../../compat/former-deadlocks.ts';
 import {
-  DEADLOCK_BYTES_PER_READ,
-  DEADLOCK_CHILDREN_MAX,
-  DEADLOCK_READS_MAX,
+  DEADLOCK_DELAY_MS,
+  DEADLOCK_DOUBLINGS_MAX,
+  DEADLOCK_FIRST_READS,
+  DEADLOCK_PAUSE_MS,
+  DEADLOCK_SLICE_READS,
 } from '../../limits.ts';
-import { toChildId } from '../../state/jobs/children.ts';
-import type { KeyClaim, StepRow } from '../../state/jobs/flow-rows.ts';
-import type { StepId } from '../../state/jobs/flows.ts';
+import type { DurableTask, KeyClaim } from '../../state/jobs/flow-rows.ts';
 import { listWaits } from '../../state/jobs/open-steps.ts';
-import { type QueueState, topicByNumber } from '../../state/queue-state.ts';
-import { mayHaveHolds } from './held-keys.ts';
+import type { SearchPass } from '../../state/jobs/search-rows.ts';
+import { SearchStore } from '../../state/jobs/search-store.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import { endDefaultHold, freeKeysOfAncestors, isHeld } from './held-keys.ts';
+import { type Cleared, HoldSearch } from './hold-search.ts';
 
-/** Ends the holds of a newly suspended job and of its ancestors, if the job cannot finish while they last. */
+/** Taking a suspect from the queue costs as much as this many reads. */
+const READS_PER_SUSPECT = 4;
+
+/** Returns the claims in use among a job and its ancestors. A new wait of the job can only deadlock through one of them. */
+const listHeldClaims = (state: QueueState, flow: number): KeyClaim[] =>
+  state.flows.find(flow)?.claims?.filter((claim) => isHeld(state, claim)) ?? [];
+
+/** Ends the default holds that could keep a newly suspended job from finishing. */
 export function endDeadlocks(state: QueueState, flow: number): void {
-  const claims = state.flows.find(flow)?.claims?.filter((claim) => canEnd(state, claim)) ?? [];
+  if (!has(state, 'completeSearches')) return formerlyEndDeadlocks(state, flow);
+  if (listHeldClaims(state, flow).length === 0) return;
+  freeKeysForSender(state, flow);
+  const row = state.flows.find(flow);
+  if (row === undefined || listHeldClaims(state, flow).length === 0) return;
+  const search = new HoldSearch(state, new Set<number>(), DEADLOCK_FIRST_READS);
+  // A rerun can put new steps at earlier positions.
+  const from = row.generation === undefined ? row.unsearchedFrom : undefined;
+  const recent = from === undefined ? undefined : surveySteps(state, flow, from, row.size);
+  search.follow(flow, false, recent?.live);
+  const isComplete = search.run();
+  if (isComplete && recent === undefined) return;
+  if (!isComplete) suspectHolders(state, flow);
+  const { unsearchedFrom } = recent ?? surveySteps(state, flow, 1, row.size);
+  const current = state.flows.find(flow) ?? row;
+  state.flows.update(flow, current, { ...current, unsearchedFrom });
+}
+
+/** Frees the keys whose later jobs may send a signal that a suspended job waits for. */
+function freeKeysForSender(state: QueueState, flow: number): void {
+  const row = state.flows.find(flow);
+  const { hasSignal, hasRetry } = (row && listWaits(state.flows, flow, row)) ?? {};
+  if (hasSignal !== true) return;
+  freeKeysOfAncestors(state, flow);
+  const own = row?.claims?.at(-1);
+  // The retry of a step goes before the later jobs of its key in any case.
+  if (own?.flow === flow && hasRetry !== true) endDefaultHold(state, own);
+}
+
+/** Counts the live steps in a range of positions, and finds the first position that can still get new children. */
+function surveySteps(
+  { flows }: QueueState,
+  flow: number,
+  from: number,
+  end: number,
+): { readonly live: number; readonly unsearchedFrom: number } {
+  let live = 0;
+  let unsearchedFrom = end;
+  for (let position = end - 1; position >= from; position -= 1) {
+    const step = flows.step({ flow, position });
+    if (step?.status !== 'live') continue;
+    live += 1;
+    if (step.call !== undefined && step.call.published < step.call.total) unsearchedFrom = position;
+  }
+  return { live, unsearchedFrom };
+}
+
+/** Lets the background task examine the holders among a job and its ancestors. */
+export function suspectHolders(state: QueueState, flow: number): void {
+  const claims = listHeldClaims(state, flow);
   if (claims.length === 0) return;
-  const awaited = new HoldSearch(state).findAwaited(flow);
+  const { flows } = state;
+  const store = new SearchStore(state);
+  const pass = store.pass ?? queueSearch(state, flow);
+  let { added } = pass;
   for (const claim of claims) {
-    const topic = awaited.has(claim.flow) ? topicByNumber(state, claim.topicNumber) : undefined;
-    if (topic === undefined) continue;
-    topic.ready.keys.endHolds(claim.key, [claim.flow]);
-    state.dirty.touched(topic);
+    const row = flows.find(claim.flow);
+    // The running pass does not count, because it may have cleared a job before this wait began.
+    if (row === undefined || row.suspectIn === pass.nextNumber) continue;
+    flows.update(claim.flow, row, { ...row, suspectIn: pass.nextNumber });
+    added += 1;
+    store.addSuspect(added, claim.flow);
   }
+  if (added > pass.added) store.setPass({ ...pass, added });
 }
 
-/** Returns whether a claim is in use, and its topic has not asked for holds that last until their job ends. */
-function canEnd(state: QueueState, { flow, topicNumber, key }: KeyClaim): boolean {
-  const topic = topicByNumber(state, topicNumber);
-  if (topic === undefined || topic.settings.keys?.holdWhileWaiting) return false;
-  return topic.ready.keys.find(key)?.holds?.isHeldBy(flow) === true;
+/** Queues the task, and returns its first state. A pass has the number of a task, which makes that number unique. */
+function queueSearch({ flows, at }: QueueState, flow: number): SearchPass {
+  const task = flows.queue(at + DEADLOCK_DELAY_MS, { kind: 'search', flow, next: 0 });
+  const suspects = { taken: 0, through: 0, added: 0 };
+  return { number: 0, nextNumber: task.number, ...suspects, pauses: 0, doublings: 0 };
 }
 
-/** Follows a suspended job to its children, each job to the holders of its key, and those holders to their children. */
-class HoldSearch {
-  readonly #state: QueueState;
-  /** The flows of the jobs to visit. */
-  readonly #found = new Set<number>();
-  readonly #awaited = new Set<number>();
-  #readsLeft = DEADLOCK_READS_MAX;
+/** Runs one slice of the search. The rest is queued for a later time, so other tasks and commands never wait for it. */
+export function continueSearch(state: QueueState, task: DurableTask): undefined {
+  const { flows, at } = state;
+  const store = new SearchStore(state);
+  const stored = store.pass;
+  if (stored === undefined) return;
+  const pass = stored.number > 0 ? stored : beginPass(state, stored);
+  const { taken, isComplete } = searchSlice(state, store, pass);
+  const { pauses, doublings } = pass;
+  if (!isComplete) {
+    store.setPass({ ...pass, taken, pauses: pauses + 1 });
+    flows.queue(at + DEADLOCK_PAUSE_MS, task);
+  } else if (pauses > 0 || taken < pass.added) {
+    const doubled = Math.min(doublings + 1, DEADLOCK_DOUBLINGS_MAX);
+    store.setPass({ ...pass, number: 0, taken, pauses: 0, doublings: doubled });
+    const restMs = pauses * DEADLOCK_PAUSE_MS * 2 ** doublings;
+    flows.queue(at + Math.max(restMs, DEADLOCK_DELAY_MS), task);
+  } else store.setPass(undefined);
+}
 
-  constructor(state: QueueState) {
-    this.#state = state;
+const beginPass = ({ flows }: QueueState, before: SearchPass): SearchPass => ({
+  ...before,
+  number: before.nextNumber,
+  nextNumber: flows.record.queued + 1,
+  through: before.added,
+});
+
+function searchSlice(
+  state: QueueState,
+  store: SearchStore,
+  pass: SearchPass,
+): { readonly taken: number; readonly isComplete: boolean } {
+  const cleared = markInFlows(state, pass.number);
+  const search = new HoldSearch(state, cleared, DEADLOCK_SLICE_READS, store.readPath());
+  let { taken } = pass;
+  while (search.run() && search.readsLeft > 0 && taken < pass.through) {
+    taken += 1;
+    const flow = store.takeSuspect(taken);
+    search.readsLeft -= READS_PER_SUSPECT;
+    if (listHeldClaims(state, flow).at(-1)?.flow === flow) search.follow(flow, true);
   }
+  store.setPath(search.path);
+  return { taken, isComplete: search.path.length === 0 && taken === pass.through };
+}
 
-  /** Returns the flows of the holders that a job directly or indirectly waits for. */
-  findAwaited(start: number): ReadonlySet<number> {
-    // A set also visits the items that are added during the iteration.
-    for (const flow of this.#found.add(start)) if (this.#readsLeft > 0) this.#visit(flow);
-    return this.#awaited;
-  }
-
-  #visit(flow: number): void {
-    const { flows } = this.#state;
+/** Keeps the cleared holders of a pass in their flows, so that the next pass has nothing to clean up. */
+const markInFlows = ({ flows }: QueueState, pass: number): Cleared => ({
+  has: (flow) => flows.find(flow)?.searchedIn === pass,
+  add(flow) {
     const row = flows.find(flow);
-    const own = flows.step({ flow, position: 0 });
-    this.#readsLeft -= 1;
-    if (row?.job?.isSuspended !== true || own === undefined) return;
-    const { children, calls, hasRetry, hasSignal, reads } = listWaits(flows, flow, row);
-    this.#readsLeft -= reads;
-    // A later job of the key may send the signal, and that job waits for every holder.
-    this.#addHolders(own, flows.identityOf(flow, row)?.key, hasSignal && !hasRetry);
-    for (const child of children) if (this.#readsLeft > 0) this.#visitChild(child);
-    for (const call of calls) this.#visitCall(call);
-  }
-
-  /** Visits the last children of a `calls` step, which usually finish last. It leaves reads for the jobs that they wait for. */
-  #visitCall(id: StepId): void {
-    const { flows } = this.#state;
-    const { published = 0 } = flows.step(id)?.call ?? {};
-    const first = Math.max(published - DEADLOCK_CHILDREN_MAX, 0);
-    for (let index = published - 1; index >= first && this.#readsLeft > 0; index -= 1) {
-      const child = flows.step(toChildId(id, index));
-      this.#readsLeft -= 1;
-      if (child?.status === 'live' && !child.awaitsKey) this.#visitChild(child);
-    }
-  }
-
-  #visitChild(child: StepRow): void {
-    const { attempts, flows } = this.#state;
-    const topic = topicByNumber(this.#state, child.topicNumber);
-    if (topic === undefined) return;
-    const { ownFlow } = attempts.find(topic, child.sequence) ?? {};
-    if (ownFlow !== undefined && flows.find(ownFlow)?.job?.isSuspended === true) {
-      this.#found.add(ownFlow);
-      return;
-    }
-    if (!mayHaveHolds(topic) || topic.leases.get(child.sequence) !== undefined) return;
-    const { key, bytes = 0 } = topic.live.find(child.sequence)?.readHead() ?? {};
-    this.#readsLeft -= 1 + Math.floor(bytes / DEADLOCK_BYTES_PER_READ);
-    this.#addHolders(child, key, false);
-  }
-
-  /** Adds the holders of a job's key that the job cannot pass. */
-  #addHolders(job: StepRow, key: string | undefined, needsAll: boolean): void {
-    if (key === undefined) return;
-    const holds = topicByNumber(this.#state, job.topicNumber)?.ready.keys.find(key)?.holds;
-    const { ancestors = [], holdsAs } = holds?.find(job.sequence) ?? {};
-    if (holds === undefined || (holdsAs !== undefined && !needsAll)) return;
-    const holders = holds.holders;
-    this.#readsLeft -= Math.max(holders.length - 1, 0);
-    for (const holder of holders) {
-      if (!needsAll && ancestors.includes(holder)) continue;
-      this.#awaited.add(holder);
-      this.#found.add(holder);
-    }
-  }
-}
+    if (row !== undefined) flows.update(flow, row, { ...row, searchedIn: pass });
+  },
+});

@@ -52,6 +52,7 @@ import {
 import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
 import { FLOW_SIZE } from './job-data.ts';
 import { CHECKED_HEAD, CHECKED_PAGE, STEP_OUTPUT, type StepOutput } from './output-rows.ts';
+import { SEARCH_PASS, SEARCH_PATH, SUSPECT } from './search-rows.ts';
 
 /** The counters of all flows, which are part of the meta record. */
 export interface FlowsRecord extends Record<FlowState, number> {
@@ -202,6 +203,12 @@ interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   readonly largeResultBytes?: number | undefined;
   /** The claims of a durable job's ancestors, outermost first, followed by its own claim if it has one. */
   readonly claims?: readonly KeyClaim[] | undefined;
+  /** The latest pass of the search for deadlocks that has examined everything that this holder waits for. */
+  readonly searchedIn?: number;
+  /** The latest pass for which this holder has been queued as a suspect. */
+  readonly suspectIn?: number;
+  /** Set after a long search. The steps before this position have been searched, or a queued pass will search them. */
+  readonly unsearchedFrom?: number | undefined;
 }
 
 export interface FlowRow extends FlowCounts, FlowParts {}
@@ -385,6 +392,9 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 13, fields: { countsAllChildren: oneOf([true]) } },
   { bit: 14, fields: { unrelatedCalls: u32Within(1, JOB_STEPS_MAX) } },
   { bit: 15, fields: { calledIn: listOf(u32Within(1, OUTPUT_TOPICS_MAX), u64From(1)) } },
+  { bit: 24, fields: { searchedIn: u64From(1) } },
+  { bit: 25, fields: { suspectIn: u64From(1) } },
+  { bit: 26, fields: { unsearchedFrom: u32Within(1, JOB_STEPS_MAX + 1) } },
 ]);
 
 const STEP_FIELDS = struct<StepFields>({
@@ -452,6 +462,7 @@ export const FLOW_IDENTITY = flagged<FlowIdentity>({
 /**
  * The last byte of the key of a `flowStep` row. `step`, `result`, `spares` and `digests` have the position of their step.
  * `outputPage` and `unread` are numbered from 1. The other parts describe the flow, and have the position 0.
+ * The last three belong to the search for deadlocks instead of a flow. See `search-rows.ts`.
  */
 export const StepPart = {
   step: 0,
@@ -466,6 +477,9 @@ export const StepPart = {
   unread: 9,
   size: 10,
   digests: 11,
+  searchPass: 12,
+  searchPath: 13,
+  suspect: 14,
 } as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
@@ -480,6 +494,9 @@ const PART_LAYOUTS: readonly Layout<unknown>[] = [
   RESULT,
   FLOW_SIZE,
   CHILD_DIGESTS,
+  SEARCH_PASS,
+  SEARCH_PATH,
+  SUSPECT,
 ];
 
 /** Decodes a `flowStep` row. Returns `undefined` for a valid row that does not hold a step. */
@@ -519,7 +536,9 @@ export interface DurableTask {
     | 'redrive-parent'
     | 'forget'
     | 'admit'
-    | 'cancel-children';
+    | 'cancel-children'
+    /** Continues the search for deadlocks. There is at most one such task, and it outlasts its flow. */
+    | 'search';
   readonly flow: number;
   readonly next: number;
 }
@@ -537,6 +556,7 @@ const TASK_KIND = oneOf([
   'forget',
   'admit',
   'cancel-children',
+  'search',
 ]);
 const TASK = struct({ flow: u64Within(1, FLOW_NUMBER_END - 1), next: U32 });
 const NOTICE = struct({ position: STEP_POSITION, failure: maybe(TEXT), isLate: BOOLEAN });
