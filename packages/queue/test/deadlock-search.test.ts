@@ -170,6 +170,14 @@ describe('a search for a deadlock', () => {
     expect(listFreed(t).toSorted()).toEqual(['a', 'b', 'c']);
   });
 
+  it('leaves no rows if its only suspect is removed before it starts', async () => {
+    const { t, life } = await start(['a']);
+    fanOut(t, 'a', followers(300));
+    t.run({ kind: 'cancel-flow', flow: 1 });
+    finishSearch(t);
+    expect(life.target.machine.inspect().flows.record.rows).toBe(0);
+  });
+
   it('bounds the work of each entry, and leaves no task due that others would wait for', async () => {
     const { t, life } = await start(['a']);
     fanOut(t, 'a', followers(3000));

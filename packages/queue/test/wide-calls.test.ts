@@ -6,6 +6,7 @@ import * as fc from 'fast-check';
 import {
   CHILDREN_MAX,
   CHILD_RESULTS_BYTES_MAX,
+  DEADLOCK_DELAY_MS,
   INITIAL_BUDGET,
   LARGE_RESULT_BYTES_MAX,
 } from '../src/limits.ts';
@@ -249,6 +250,8 @@ describe('wide calls', () => {
       largest = Math.max(largest, ready - t.stats('u').ready);
     }
     expect([largest, t.stats('u').ready]).toEqual([250, 0]);
+    // The suspension has queued a search for deadlocks, which finds that its suspect is gone.
+    t.pass(DEADLOCK_DELAY_MS).advance();
     expect(life.target.machine.inspect().flows.record.rows).toBe(0);
   });
 
