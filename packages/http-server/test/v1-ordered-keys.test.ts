@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { headers } from '@rrmq/contract';
 import { fieldAt } from '@rrmq/contract/internal';
 import { VERSION_MAX } from '@rrmq/queue';
-import { CALL, JobCalls } from './support/job-calls.ts';
+import { CALL, JobCalls, SIGNAL } from './support/job-calls.ts';
 
 const DEBOUNCED = { dedupId: 'page', dedupUntil: 'started', onDuplicate: 'replace' };
 
@@ -63,6 +63,27 @@ it('the diagnosis of a key that a step blocks says how to retry that step now', 
     cause: 'blocked-key',
     command: 'rrmq jobs run-now orders 1-1 --state step-retrying',
   });
+});
+
+it('a running job that keeps its key while its child waits for a signal is diagnosed and listed', async () => {
+  await using t = await JobCalls.start({ leaseMs: 20_000 });
+  for (const body of [1, 2]) await t.publish({ body, key: 'k' });
+  const head = { 'RRMQ-Worker': 'w1' };
+  const token = await t.lease('orders', head);
+  await t.record(token, [CALL], {}, head);
+  const diagnose = () => t.get('topics/orders/messages/1-2/diagnosis');
+  expect(await diagnose()).toMatchObject({ cause: 'dominant-key' });
+  const wait = { token: await t.lease('mails'), steps: [SIGNAL], suspend: true };
+  await t.ok('POST', 'topics/mails/steps', wait);
+  const advice = expect.stringContaining('outside a step function');
+  expect(await diagnose()).toMatchObject({ cause: 'blocked-key', messageId: '1-1', advice });
+  for (let seconds = 0; seconds < 60; seconds += 10) {
+    await t.ok('POST', 'topics/orders/extend', { tokens: [token] }, head);
+    await t.advance(10_000);
+  }
+  expect((await t.get('problems'))['problems']).toContainEqual(
+    expect.objectContaining({ kind: 'job-stuck', messageId: '1-1', advice }),
+  );
 });
 
 describe('the key of a debounced job', () => {

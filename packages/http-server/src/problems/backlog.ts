@@ -12,6 +12,7 @@ import { timeText } from '../json/message-text.ts';
 import { logTimeOf } from '../node/serving-node.ts';
 import { quote } from '../replies/error-text.ts';
 import type { Call } from '../request/call.ts';
+import { CALL_OUTSIDE_STEPS, mayBlockSender } from './waiting-descendants.ts';
 import { formatCount, formatDoubledRate, formatNumber, formatRate, shellWord } from './wording.ts';
 
 /** The topic that a request asks about. */
@@ -238,6 +239,16 @@ export function explainKey(
       advice: 'Raise the rate limit per key.',
       command: setCommand(subject, `${forKey}--key-rate ${formatDoubledRate(limits.rate)}`),
       setting: hasException ? 'keys.exceptions' : 'keys.rate',
+      ...fields,
+    };
+  }
+  const { topic, call } = subject;
+  if (holder !== undefined && mayBlockSender(call.node.queue, topic.name, holder)) {
+    return {
+      cause: 'blocked-key',
+      summary: `${name} is taken by a running job whose descendant waits for a signal, which holds back ${backlog}.`,
+      advice: CALL_OUTSIDE_STEPS,
+      command: `rrmq show ${shellWord(topic.name)} ${fields.messageId ?? '<id>'}`,
       ...fields,
     };
   }

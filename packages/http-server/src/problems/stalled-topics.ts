@@ -11,6 +11,7 @@ import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { findLongWait } from './long-waits.ts';
 import { type Fields, listAdvice, raiseThreshold } from './problem-fields.ts';
 import { getAlerts } from './topic-alerts.ts';
+import { CALL_OUTSIDE_STEPS, mayBlockSender } from './waiting-descendants.ts';
 import { formatCount, formatNumber, shellWord } from './wording.ts';
 
 /** How many jobs are read at a time. */
@@ -228,8 +229,9 @@ function findStuckJob(examined: Examined): Finding | undefined {
       severity: 'warning',
       title: (tense) => `${subject} ${tense(is, was)} running unusually long without progress.`,
       summary: `${subject} ${is} running unusually long without progress in topic ${quote(topic.name)}${backlog}.`,
-      advice:
-        'Check whether the handler hangs, and give the worker a job timeout that covers the normal run time. If the handler blocks its process, follow "Stop a handler that hangs" in the manual.',
+      advice: mayBlockSender(node.queue, topic.name, oldest.sequence)
+        ? `A descendant of the job waits for a signal. ${CALL_OUTSIDE_STEPS}`
+        : 'Check whether the handler hangs, and give the worker a job timeout that covers the normal run time. If the handler blocks its process, follow "Stop a handler that hangs" in the manual.',
       topic: topic.name,
       ...(oldest.worker !== undefined && { worker: oldest.worker }),
     },
