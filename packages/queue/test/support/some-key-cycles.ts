@@ -83,7 +83,7 @@ const someTurn = (topic: string): fc.Arbitrary<Act[]> =>
       return [{ kind: 'on-message', topic, message, command }];
     }),
     someTopic.map((to) => [run({ kind: 'redrive', topic, to }), ADVANCE]),
-    fc.constant([ADVANCE]),
+    fc.constant<Act[]>([ADVANCE]),
   );
 
 const someSettings: fc.Arbitrary<TopicSettings> = fc.constantFrom(
