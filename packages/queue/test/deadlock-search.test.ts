@@ -181,9 +181,8 @@ describe('a search for a deadlock', () => {
   it('bounds the work of each entry, and leaves no task due that others would wait for', async () => {
     const { t, life } = await start(['a']);
     fanOut(t, 'a', followers(3000));
-    let isRunning = true;
-    while (isRunning) {
-      expect(countReads(() => (isRunning = advance(t)))).toBeLessThanOrEqual(DEADLOCK_SLICE_READS);
+    while (t.nextDue() !== undefined) {
+      expect(countReads(() => advance(t))).toBeLessThanOrEqual(DEADLOCK_SLICE_READS);
       expect(life.target.machine.relations.isSettled).toBe(true);
     }
   });
