@@ -7,6 +7,7 @@ import { toChildPosition } from '../../src/message/child-positions.ts';
 import { type QueueResult, heldByDeadLetter, refused } from '../../src/results/result.ts';
 import { hasRoom, waitForKey } from './admitted-children.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
+import { examineSuspects } from './deadlocks.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
 import {
   NEW_STEP,
@@ -264,6 +265,7 @@ function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: M
   const { kind, step } = task;
   const { number, steps, job } = step.flow;
   const [own] = steps;
+  if (kind === 'search') return examineSuspects(state);
   if (!state.flows.has(number) || own === undefined || job === undefined) return;
   if (kind === 'redrive-children' && own.status !== 'live') return;
   if (kind === 'forget' && job.forgetting === undefined) return;

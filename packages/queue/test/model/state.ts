@@ -56,6 +56,8 @@ export interface ReferenceState {
   readonly flows: Map<number, ModelFlow>;
   /** The pending work on flows, in the order in which it runs. */
   flowTasks: FlowTask[];
+  /** The flows of the holders that the `search` task will examine, if one is queued. */
+  suspects?: Set<ModelFlow> | undefined;
   /** Set with `countedJobData`. */
   counting?: {
     /** The time at which the feature took effect. */
