@@ -168,6 +168,78 @@ async def test_the_connections_of_hooks_are_closed(
     )
 
 
+@pytest.mark.parametrize("alias", CONNECTED)
+def test_the_connections_of_waiting_parents_follow_the_concurrency(
+    postgres: Postgres, topic: rrmq.Topic, alias: str
+) -> None:
+    used: list[Any] = []
+    counts: list[int] = []
+
+    def handle(job: rrmq.Job[int]) -> Any:
+        query(alias)
+        used.append(connections[alias].connection)
+        counts.append(len({id(each) for each in used.copy() if not each.closed}))
+        return job.call("child", topic, 0, max_failures=1) if job.body else "done"
+
+    receipts = topic.publish_many(range(1, 13), max_failures=1)
+    with topic.start(handle):
+        assert {topic.wait_for(each.id, timeout=TIMEOUT) for each in receipts} == {"done"}
+    assert max(counts) <= 4
+    if alias != "pooled":
+        until(lambda: all(each.closed for each in used))
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("alias", ["pooled"])
+@pytest.mark.parametrize("is_async", [False, True])
+async def test_a_waiting_step_function_leaves_its_connection_to_the_child(
+    topic: rrmq.Topic, async_topic: rrmq.AsyncTopic, target: rrmq.Topic, alias: str, is_async: bool
+) -> None:
+    starts: list[int] = []
+
+    def work(job: rrmq.Job) -> Any:
+        starts.append(query(alias, "SELECT 1"))
+        return job.call("child", target, 1) + query(alias, "SELECT 3")
+
+    async def work_async(job: rrmq.AsyncJob) -> Any:
+        starts.append(await sync_to_async(query)(alias, "SELECT 1"))
+        return await job.call("child", target.name, 1) + await sync_to_async(query)(alias, "SELECT 3")
+
+    target.start(lambda _: query(alias, "SELECT 2"))
+    if is_async:
+        async_topic.start(lambda job: job.step("work", work_async, job))
+    else:
+        topic.start(lambda job: job.step("work", work, job))
+    assert (await asyncio.to_thread(run, topic), starts) == (5, [1])
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SELECT pg_advisory_lock(1)",
+        "SET app.tenant = 'a'",
+        "SELECT set_config('app.tenant', 'a', false)",
+        "CREATE TEMPORARY TABLE drafts (id int)",
+        "SELECT version()",
+        "an open cursor",
+    ],
+)
+def test_a_waiting_step_function_keeps_a_session_that_may_have_state(
+    topic: rrmq.Topic, statement: str
+) -> None:
+    def work(job: rrmq.Job) -> bool:
+        with connections["default"].cursor() as cursor:
+            cursor.execute("SELECT 1" if statement == "an open cursor" else statement)
+            before = query("default")
+            if statement != "an open cursor":
+                cursor.close()
+            job.sleep("pause", 0.01)
+            return bool(query("default") == before)
+
+    topic.start(lambda job: job.step("work", work, job))
+    assert run(topic) is True
+
+
 def test_each_job_starts_with_an_empty_query_log(topic: rrmq.Topic) -> None:
     topic.start(lambda job: query("persistent") and len(connections["persistent"].queries))
     assert [run(topic), run(topic)] == [1, 1]

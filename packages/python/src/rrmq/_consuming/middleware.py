@@ -14,6 +14,8 @@ from .options import Middleware, WorkerOptions
 # A framework integration adds its middleware here, and each new worker puts it outside of its own.
 HOST_MIDDLEWARE: list[Middleware] = []
 ASYNC_HOST_MIDDLEWARE: list[Middleware] = []
+# A handler thread calls these functions before it ends.
+THREAD_CLEANUPS: list[Callable[[], None]] = []
 
 # One function for all jobs, or one for each job name.
 Handler = Callable[[Any], object] | Mapping[str, Callable[[Any], object]]

@@ -41,7 +41,7 @@ from .job import (
     StepContext,
     current_consumer,
 )
-from .middleware import Handler, call_handler, check_handler, check_middleware
+from .middleware import THREAD_CLEANUPS, Handler, call_handler, check_handler, check_middleware
 from .options import Middleware, WorkerOptions
 from .shutdown import blocking_for, stop_all, wait_for_any
 
@@ -49,7 +49,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 SetUp = Callable[[], Awaitable[None]]
 
-# Each waiting handler keeps its thread, and with it any thread-local database connection.
+# A waiting handler that cannot be ended keeps its thread, and with it any thread-local database connection.
 WAITING_DEFAULT = 64
 # After this long, a thread that waits for the handlers is warned that one of them may be waiting for it.
 DEADLOCK_HINT_SECONDS = 30
@@ -444,7 +444,9 @@ class Worker:
                 # Some spare threads stay, so that not every short wait starts a thread.
                 if self._count_missing_threads() < -self._consumer.concurrency:
                     self._threads -= 1
-                    return
+                    break
+        for clean_up in THREAD_CLEANUPS:
+            clean_up()
 
 
 def run(*workers: Worker) -> None:

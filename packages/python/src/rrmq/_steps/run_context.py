@@ -1,11 +1,11 @@
 """Lists the objects that the parts of one run share."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
 from .._messages.delivery import Delivery
-from .calls import Finished
+from .calls import Call, Finished
 from .host import HostedRun, StepHost
 from .ledger import Ledger
 from .link import Link
@@ -21,6 +21,9 @@ class Handler(Protocol):
 
     def pause(self, result: Finished, on_end: Callable[[], None]) -> None:
         """Gives the handler a moment to react to its latest result."""
+
+    def inspect(self, calls: Sequence[Call], on_end: Callable[[bool], None]) -> None:
+        """Reports whether all of the handler's code is known to wait for these open calls."""
 
     def fail(self, error: BaseException) -> None:
         """Settles the job as if the handler had raised `error`."""

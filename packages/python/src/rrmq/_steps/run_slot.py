@@ -9,6 +9,8 @@ from .run_state import RunState
 
 # An idle handler that gets no slot within this time hands its job to another worker.
 SLOT_SECONDS_MAX = 5.0
+# A dismissed one does so sooner, because the running handlers may be waiting for its connection.
+DISMISSED_SLOT_SECONDS_MAX = 0.25
 
 
 class RunSlot:
@@ -20,29 +22,32 @@ class RunSlot:
         self._lifecycle = run.lifecycle
         self.idle_since = 0.0
         self.is_evicted = False
-        self._deadline = math.inf
+        # Whether the run should end as soon as none of its code is working.
+        self.is_dismissed = False
+        self._requested_at = math.inf
         self._drains_without_slot = False
 
-    def take(self) -> bool:
+    def take(self, *, may_end: bool) -> bool:
         """Returns whether the run may work. An idle run must get a slot first."""
         if self._lifecycle.state is RunState.IDLE:
             if self._delivery.run.request_slot():
                 self._lifecycle.state = RunState.ACTIVE
-                self._deadline = math.inf
-                self.is_evicted = False
+                self._requested_at = math.inf
+                self.is_evicted = self.is_dismissed = False
                 self._host.note_active(self._hosted)
             else:
-                self._deadline = min(self._deadline, monotonic() + SLOT_SECONDS_MAX)
-                if self._turns.has_passed(self._deadline):
+                self._requested_at = min(self._requested_at, monotonic())
+                seconds = DISMISSED_SLOT_SECONDS_MAX if self.is_dismissed and may_end else SLOT_SECONDS_MAX
+                if self._turns.has_passed(self._requested_at + seconds):
                     self._lifecycle.interrupt(Snooze(0))
         return self._lifecycle.state is RunState.ACTIVE
 
     def leave(self) -> None:
         """Gives up the slot or the request for one, and starts the idle period."""
-        if self._lifecycle.state is RunState.ACTIVE or self._deadline < math.inf:
+        if self._lifecycle.state is RunState.ACTIVE or self._requested_at < math.inf:
             self._lifecycle.state = RunState.IDLE
             self.idle_since = monotonic()
-            self._deadline = math.inf
+            self._requested_at = math.inf
             self._release()
 
     def leave_while_draining(self) -> None:
@@ -57,6 +62,10 @@ class RunSlot:
     def evict(self) -> None:
         """Makes room for other handlers by suspending and then unwinding this one."""
         self.is_evicted = True
+        self._turns.schedule()
+
+    def dismiss(self) -> None:
+        self.is_dismissed = True
         self._turns.schedule()
 
     def _release(self) -> None:

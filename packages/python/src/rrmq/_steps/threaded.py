@@ -1,7 +1,7 @@
 """Durable calls that block the calling thread. Several threads of a handler may make them at once."""
 
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from .._common.durations import Duration
@@ -15,6 +15,7 @@ from .calls import Call, Finished, Reply, Split, Start
 from .children import Children
 from .host import StepHost
 from .journal import Kind
+from .nested_waits import release_connections
 from .policy import StepPolicy
 from .transactions import describe_refusal, find_transaction
 
@@ -40,6 +41,9 @@ class ThreadCaller(Caller):
         else:
             self._host.loop.call_later(PAUSE_SECONDS / 10, self.pause, result, on_end)
 
+    def inspect(self, calls: Sequence[Call], on_end: Callable[[bool], None]) -> None:
+        on_end(bool(calls) and self._threads.are_blocked({each.thread for each in calls}, self._thread))
+
     def step(self, name: str, policy: StepPolicy | None, function: object, run: Work) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
         call = self._create_step(name, policy, function, inbox.put)
@@ -62,7 +66,7 @@ class ThreadCaller(Caller):
 
     def call(self, children: Children) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        with self._calling(self._create_child(children, inbox.put)):
+        with self._calling(self._prepare_wait(self._create_child(children, inbox.put))):
             return self._read_child(children, self._receive(inbox.get()).step)
 
     def call_many(self, children: Children) -> list[Any]:
@@ -70,7 +74,7 @@ class ThreadCaller(Caller):
         call = self._create_fan_out(children, inbox.put)
         if call.fan_out and not call.fan_out.total and block_on(self._is_unrecorded(call)):
             return []
-        with self._calling(call):
+        with self._calling(self._prepare_wait(call)):
             if not isinstance(reply := inbox.get(), Split):
                 return self._receive_fan_out(reply, children)
         results: dict[Call, Any] = dict.fromkeys(calls := self._split(call))
@@ -81,12 +85,12 @@ class ThreadCaller(Caller):
 
     def sleep(self, name: str, duration: Duration) -> None:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        with self._calling(self._create_sleep(name, duration, inbox.put)):
+        with self._calling(self._prepare_wait(self._create_sleep(name, duration, inbox.put))):
             self._receive(inbox.get())
 
     def wait_for_signal(self, name: str, timeout: Duration | None, schema: Schema) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        with self._calling(self._create_signal(name, timeout, inbox.put)):
+        with self._calling(self._prepare_wait(self._create_signal(name, timeout, inbox.put))):
             while not (payloads := self._receive_signal(inbox.get(), schema)):
                 pass
         return payloads[0]
@@ -112,9 +116,17 @@ class ThreadCaller(Caller):
             self._note_misuse(call, describe_refusal(name, alias))
         return call
 
+    def _prepare_wait(self, call: Call) -> Call:
+        if self.attempt:
+            release_connections()
+        return call
+
     def _may_delegate(self) -> bool:
         # Beside a function in a pool, the other threads of that pool run the handler's own code.
         return self._blocks_handler()
+
+    def _is_inspected(self) -> bool:
+        return self._blocks_handler() or self._threads.include_current()
 
     def _blocks_handler(self) -> bool:
         return threading.get_ident() == self._thread

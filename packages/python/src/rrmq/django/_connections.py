@@ -11,11 +11,14 @@ from django.db.backends.base.base import BaseDatabaseWrapper
 from django.db.transaction import TransactionManagementError
 
 from .._messages.delivery import current_call
+from .._steps.nested_waits import connection_releaser
 from .._steps.transactions import is_in_transaction
+from ._sessions import is_replaceable, watch_session
 
 
 def manage_connections(_job: object, call_next: Callable[[], object]) -> object:
     borrowed = _prepare()
+    connection_releaser.set(_release_idle)
     try:
         result = call_next()
     finally:
@@ -28,6 +31,7 @@ async def manage_connections_async(_job: object, call_next: Callable[[], Awaitab
     # As with an ASGI request, the job's `sync_to_async` calls get one thread, which ends with the job.
     async with ThreadSensitiveContext():
         borrowed = await sync_to_async(_prepare)()
+        connection_releaser.set(_release_idle)
         try:
             result = await call_next()
         finally:
@@ -42,6 +46,7 @@ def watch_connection(connection: BaseDatabaseWrapper, **_: object) -> None:
         return
     # Otherwise, each thread's idle connection would fail one attempt after a database restart.
     connection.health_check_enabled = True
+    watch_session(connection)
     if _close_if_broken not in connection.execute_wrappers:
         # The application's own wrappers are popped from the end of the list.
         connection.execute_wrappers.insert(0, _close_if_broken)
@@ -73,6 +78,21 @@ def _prepare() -> set[str]:
         with suppress(Error):
             connection.close_if_unusable_or_obsolete()
     return borrowed
+
+
+def close_connections() -> None:
+    """Closes the persistent connections of a thread that ends."""
+    with suppress(Error):
+        connections.close_all()
+
+
+def _release_idle() -> None:
+    """Closes the connections that the job's next query can open again without any difference."""
+    for connection in connections.all(initialized_only=True):
+        with suppress(Error):
+            is_idle = connection.connection and connection.autocommit and not is_in_transaction(connection)
+            if is_idle and is_replaceable(connection):
+                connection.close()
 
 
 def _clean_up(borrowed: set[str], *, may_persist: bool) -> list[str]:

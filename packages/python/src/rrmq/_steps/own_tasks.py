@@ -1,0 +1,138 @@
+"""Finds out whether the asyncio tasks of a handler only wait for its durable calls.
+
+A task belongs to the handler if it has inherited the handler's context. asyncio has no public way to ask what
+a task awaits, so this module reads private attributes. Anything unfamiliar counts as work.
+"""
+
+import asyncio
+import gc
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextvars import Context
+from itertools import islice
+from types import FrameType, FunctionType, ModuleType
+from typing import Any
+
+from .._messages.delivery import current_call
+from .own_threads import SERVICE_MODULES
+
+Task = asyncio.Task[Any]
+Future = asyncio.Future[Any]
+
+# A timeout refers to its task through at most a method, an object or a closure, and a dictionary.
+REFERENCE_DEPTH_MAX = 5
+REFERENTS_MAX = 200
+_OPAQUE = (asyncio.AbstractEventLoop, asyncio.Future, Context, ModuleType, type)
+_GROUP_EXITS = (
+    "asyncio.taskgroups.__aexit__",
+    "asyncio.taskgroups._aexit",
+    "anyio._backends._asyncio.__aexit__",
+)
+
+
+def find_waiters(
+    handler_call: object, caller: object, waits: Mapping[Task, Collection[Future]]
+) -> dict[Task, Future] | None:
+    """Returns what each task of a handler awaits, or `None` if one of them may continue by itself.
+
+    `waits` has the tasks that are in a durable call, each with the futures that would also end that call.
+    """
+    tasks = set(waits)
+    for task in asyncio.all_tasks():
+        context = _find_context(task)
+        if context is None:
+            return None
+        if context.get(current_call) is handler_call and not _is_service(task):
+            tasks.add(task)
+    waiters = {}
+    for task in tasks:
+        waiter = getattr(task, "_fut_waiter", None)
+        if waiter is None or waiter.done():
+            return None
+        awaited = waits[task] if task in waits else _list_awaited(task, waiter)
+        if awaited is None or not all(_depends_on(each, tasks) for each in awaited):
+            return None
+        waiters[task] = waiter
+    return None if _may_time_out(handler_call, (caller, *tasks, *waiters.values())) else waiters
+
+
+def _find_context(task: Task) -> Context | None:
+    if get_context := getattr(task, "get_context", None):
+        context: Context = get_context()
+        return context
+    # Before Python 3.12, only the callback that wakes a task reveals its context.
+    callbacks = getattr(getattr(task, "_fut_waiter", None), "_callbacks", None) or ()
+    return next((each for wake, each in callbacks if getattr(wake, "__self__", None) is task), None)
+
+
+def _is_service(task: Task) -> bool:
+    frame = getattr(task.get_coro(), "cr_frame", None)
+    return frame is not None and _locate(frame).startswith(SERVICE_MODULES)
+
+
+def _locate(frame: FrameType) -> str:
+    return f"{frame.f_globals.get('__name__')}.{frame.f_code.co_name}"
+
+
+def _list_awaited(task: Task, waiter: Future) -> Iterable[Future] | None:
+    """Returns the futures that can wake a task."""
+    coroutine: Any = task.get_coro()
+    while frame := getattr(coroutine, "cr_frame", None):
+        place = _locate(frame)
+        coroutine = coroutine.cr_await
+        if place == "asyncio.tasks._wait":
+            return list(frame.f_locals["fs"])
+        if place == "asyncio.tasks._wait_for_one":  # This is `as_completed`.
+            return getattr(frame.f_locals.get("self"), "_todo", None)
+        if place in _GROUP_EXITS and not hasattr(coroutine, "cr_frame"):
+            # The members of a task group have inherited the context, so they are examined by themselves.
+            return ()
+    return (waiter,)
+
+
+def _depends_on(future: Future, tasks: Collection[Task]) -> bool:
+    """Returns whether a future changes only when one of the tasks ends."""
+    if future.done() or future in tasks:
+        return True
+    children = getattr(future, "_children", None)  # This is the future of `gather`.
+    return children is not None and all(_depends_on(each, tasks) for each in children)
+
+
+def _may_time_out(handler_call: object, targets: Iterable[object]) -> bool:
+    """Returns whether the handler has set a timer that can reach one of the targets, as a timeout does.
+
+    Libraries also set timers in the handler's context, for example to expire a pooled connection.
+    """
+    timers = _list_timers(asyncio.get_running_loop())
+    if timers is None:
+        return True
+    ids = set(map(id, targets))
+    for timer in timers:
+        contexts = (each for each in gc.get_referents(timer) if isinstance(each, Context))
+        is_own = any(each.get(current_call) is handler_call for each in contexts)
+        if is_own and not timer.cancelled() and not ids.isdisjoint(map(id, _walk_referents(timer))):
+            return True
+    return False
+
+
+def _list_timers(loop: asyncio.AbstractEventLoop) -> list[asyncio.TimerHandle] | None:
+    if isinstance(loop, asyncio.BaseEventLoop):
+        return list(vars(loop)["_scheduled"])
+    if not any(each.__module__.startswith("uvloop") for each in type(loop).__mro__):
+        return None
+    # uvloop shows its set of timers only to the garbage collector.
+    sets = (each for each in gc.get_referents(loop) if type(each) is set)
+    return [each for members in sets for each in list(members) if type(each).__name__ == "TimerHandle"]
+
+
+def _walk_referents(root: object) -> Iterator[object]:
+    level = [root]
+    for _ in range(REFERENCE_DEPTH_MAX):
+        level = list(islice((found for each in level for found in _list_referents(each)), REFERENTS_MAX))
+        yield from level
+
+
+def _list_referents(value: object) -> Iterable[object]:
+    if type(value) is FunctionType:
+        # A function's globals would lead to the whole application.
+        return *(value.__closure__ or ()), *(value.__defaults__ or ())
+    return () if issubclass(type(value), _OPAQUE) else gc.get_referents(value)
