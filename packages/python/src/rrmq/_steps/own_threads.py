@@ -96,7 +96,8 @@ def _find_owner() -> OwnThreads | None:
 @cache
 def track_threads() -> None:
     """Starts to note the threads of handlers. Calling it again has no effect."""
-    start, submit = threading.Thread.start, ThreadPoolExecutor.submit
+    start = threading.Thread.start
+    submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
 
     @wraps(start)
     def start_and_note(thread: threading.Thread) -> None:

@@ -18,7 +18,7 @@ class RunActivity:
         self._handler = run.handler
         self._ledger = run.ledger
         self._turns = run.turns
-        # Whether the handler can do nothing until it gets a result, so that ending its run interrupts no work.
+        # Whether the handler can do nothing until it gets a result, so that it has no work to lose.
         self.is_blocked = False
         self._inspections = 0
         self._inspect_at = 0.0

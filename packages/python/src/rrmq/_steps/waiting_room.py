@@ -21,8 +21,10 @@ from .consumer import SharedLimit, StepConsumer
 SURPLUS_MAX = 2
 # The idle period in a crowded worker.
 CROWDED_IDLE_SECONDS = 0.5
-# A worker has a backlog if further jobs keep holding it up for this long.
+# A worker has a backlog if further jobs keep holding it up for this long, and for this share of the time.
+# With a smaller share, the waits cost less than running each handler twice.
 BACKLOG_SECONDS = 1.0
+STALLED_SHARE_MIN = 0.5
 # It then dismisses handlers at once for this long, so that it spends little of its time on finding that out.
 HURRY_SECONDS = 10.0
 # A dismissed handler stops counting after this long, so that a slow `finally` block cannot stop the worker.
@@ -61,6 +63,9 @@ class WaitingRoom:
         # The jobs that have held up the worker in one unbroken series, and when the series began and grew.
         self._holdups: set[str] = set()
         self._first_holdup_at = self._last_holdup_at = -math.inf
+        # The time that the worker has lost in that series, and since when it has been losing time.
+        self._stalled_seconds = 0.0
+        self._stalled_at = math.inf
         self._hurries_until = 0.0
 
     def join(self, consumer: StepConsumer, waiting_max: int) -> None:
@@ -104,12 +109,17 @@ class WaitingRoom:
         for guest, stay in list(self._leaving.items()):
             if stay.call not in stay.consumer.slots.idle or now - stay.since > LEAVING_SECONDS_MAX:
                 del self._leaving[guest]
-        self._dismiss_excess(now)
+        self._stalled_seconds += max(now - self._stalled_at, 0)
+        self._stalled_at = math.inf
+        running = sum(len(each.slots.running) for each in self._members)
+        self._dismiss_excess(running, now)
         stays = (*self._idle.values(), *self._leaving.values())
         for consumer, waiting_max in self._members.items():
             own = sum(each.consumer is consumer for each in stays)
             # Each topic keeps one place, because the other topics may be waiting for its jobs.
             places = max(self._find_limit(consumer) + SURPLUS_MAX - (len(stays) - own), 1)
+            if own >= places and running < self._find_limit(consumer):
+                self._stalled_at = now
             uncounted = max(len(consumer.slots.idle) - own, 0)
             was_closed = len(consumer.slots.idle) >= consumer.waiting_max
             consumer.waiting_max = min(uncounted + places, waiting_max)
@@ -121,13 +131,14 @@ class WaitingRoom:
     def _find_limit(self, consumer: StepConsumer) -> int:
         return self._shared_limit or consumer.concurrency
 
-    def _dismiss_excess(self, now: float) -> None:
-        running = sum(len(each.slots.running) for each in self._members)
+    def _dismiss_excess(self, running: int, now: float) -> None:
         while self._idle:
             guest, stay = next(iter(self._idle.items()))
             if running + len(self._idle) <= self._find_limit(stay.consumer):
                 return
             if now - stay.since >= CROWDED_IDLE_SECONDS:
+                # The running handlers may have waited for this one's connection.
+                self._stalled_seconds += CROWDED_IDLE_SECONDS
                 self._note_holdup(guest)
             elif now >= self._hurries_until:
                 return
@@ -139,15 +150,17 @@ class WaitingRoom:
         now = monotonic()
         if now - self._last_holdup_at > BACKLOG_SECONDS:
             self._holdups.clear()
-            self._first_holdup_at = now
+            self._first_holdup_at, self._stalled_seconds = now, 0
         if guest.delivery.id in self._holdups:
             return
         if len(self._holdups) >= HOLDUPS_MAX:
             self._holdups.clear()
         self._holdups.add(guest.delivery.id)
         self._last_holdup_at = now
-        if now - self._first_holdup_at >= BACKLOG_SECONDS:
-            self._hurries_until = now + HURRY_SECONDS
+        if (seconds := now - self._first_holdup_at) >= BACKLOG_SECONDS:
+            if self._stalled_seconds >= STALLED_SHARE_MIN * seconds:
+                self._hurries_until = now + HURRY_SECONDS
+            self._first_holdup_at, self._stalled_seconds = now, 0
 
     def _on_timer(self) -> None:
         self._timer = None
@@ -158,7 +171,7 @@ _shared_rooms: WeakKeyDictionary[SharedLimit, WaitingRoom] = WeakKeyDictionary()
 
 
 def find_room(consumer: StepConsumer, loop: asyncio.AbstractEventLoop) -> WaitingRoom:
-    shared = consumer.share and (consumer.options.get("slots") or consumer.observer.slots)
-    if not shared:
+    shared = consumer.options.get("slots") or consumer.observer.slots
+    if shared is None or consumer.share is None:
         return WaitingRoom(loop, None)
     return _shared_rooms.setdefault(shared, WaitingRoom(loop, shared.limit))
