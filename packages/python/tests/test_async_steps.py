@@ -46,7 +46,8 @@ async def test_a_suspension_reaches_finally_only_when_the_run_is_discarded(
 
     async def handle(job: rrmq.AsyncJob) -> Any:
         try:
-            return await job.wait_for_signal("go")
+            # The timeout keeps the handler alive after its suspension.
+            return await asyncio.wait_for(job.wait_for_signal("go"), 3600)
         except Exception:
             events.append("swallowed")
         finally:

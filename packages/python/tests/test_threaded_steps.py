@@ -68,6 +68,8 @@ def test_a_suspended_handler_releases_its_lock_when_another_worker_continues(
         if job.body == "busy":
             is_busy.set()
             return is_done.wait(TIMEOUT)
+        # The working thread keeps the handler alive after its suspension.
+        threading.Thread(target=is_done.wait, args=[TIMEOUT]).start()
         with lock:
             return job.wait_for_signal("go")
 
