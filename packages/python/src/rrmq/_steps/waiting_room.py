@@ -25,6 +25,8 @@ CROWDED_IDLE_SECONDS = 0.5
 # With a smaller share, the waits cost less than running each handler twice.
 BACKLOG_SECONDS = 1.0
 STALLED_SHARE_MIN = 0.5
+# A series of holdups ends after this long without one. Under load, a round of handlers takes seconds.
+SERIES_GAP_SECONDS = 3.0
 # It then dismisses handlers at once for this long, so that it spends little of its time on finding that out.
 HURRY_SECONDS = 10.0
 # A dismissed handler stops counting after this long, so that a slow `finally` block cannot stop the worker.
@@ -148,7 +150,7 @@ class WaitingRoom:
     def _note_holdup(self, guest: Guest) -> None:
         """Counts each job once, because a few jobs with many calls are no backlog."""
         now = monotonic()
-        if now - self._last_holdup_at > BACKLOG_SECONDS:
+        if now - self._last_holdup_at > SERIES_GAP_SECONDS:
             self._holdups.clear()
             self._first_holdup_at, self._stalled_seconds = now, 0
         if guest.delivery.id in self._holdups:
