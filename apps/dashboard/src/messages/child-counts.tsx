@@ -4,13 +4,19 @@ import type { Listed } from './content.ts';
 type Counts = NonNullable<Listed['children']>;
 
 /** Shows how many children of a job or a step have finished. */
-export function ChildCounts({ counts: { total, completed, failed } }: { counts: Counts }) {
+export function ChildCounts({ counts }: { counts: Counts }) {
+  const { total, completed, failed, leftOut = 0 } = counts;
   return (
     <span class="progress-bar child-counts">
-      <progress aria-label="Finished children" max={total || 1} value={completed + failed} />
+      <progress
+        aria-label="Finished children"
+        max={total || 1}
+        value={completed + failed + leftOut}
+      />
       <span>
         {formatCount(completed)} of {formatCount(total)} completed
         {failed > 0 && `, ${formatCount(failed)} failed`}
+        {leftOut > 0 && `, ${formatCount(leftOut)} left out`}
       </span>
     </span>
   );

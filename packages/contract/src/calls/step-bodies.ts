@@ -101,7 +101,7 @@ const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>
     'reopen',
   ],
   call: ['message', 'error', 'caught', 'answered'],
-  calls: ['children', 'error', 'caught', 'answered', 'unrelated'],
+  calls: ['children', 'error', 'caught', 'answered', 'unrelated', 'closed'],
   signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
   sleep: ['sleepMs', 'closed'],
 };
@@ -245,7 +245,7 @@ export const stepUpdateSchema = strictObject({
   sleepMs: [delaySchema.exactOptional(), 'Duration of a `sleep`.'],
   closed: [
     z.boolean('must be true or false').exactOptional(),
-    'With `true`, a pending `signal` or `sleep` ends as if its time were up. With `false`, a step that was closed waits again until its original deadline. A wait on a `queue` ignores this field.',
+    'With `true`, a pending `signal` or `sleep` ends as if its time were up, and a `calls` step completes without its unpublished children. With `false`, a step that was closed continues, with its original deadline. A wait on a `queue` ignores this field, and so does a `calls` step that has published all of its children.',
   ],
 }).superRefine(({ name: _name, kind, ...fields }, context) => {
   const reject = (field: string, message: string): void =>
@@ -329,7 +329,7 @@ export const jobStepSchema = object({
   timedOut: [onlyTrue, 'Present if a wait completed without its signal.'],
   closed: [
     onlyTrue,
-    'Present if a worker has ended a wait or a sleep early, because it lost a race.',
+    'Present if a worker has ended a wait, a sleep or a `calls` step early, because it lost a race.',
   ],
   child: [
     object({ topic: anyString, id: anyString, state: stepState[0] }).exactOptional(),

@@ -12,6 +12,7 @@ import {
   wholeNumber,
 } from '../schemas/fields.ts';
 import {
+  BODY_BYTES_MAX,
   CONFLICT_STEP_PREFIX,
   JOBS_PER_BATCH_MAX,
   JOB_STEPS_MAX,
@@ -27,6 +28,7 @@ import {
 } from '../schemas/limits.ts';
 import { REPORT_NOTES } from './conflicts.ts';
 import { stepName } from './flows.ts';
+import { targetTopicField } from './publishing.ts';
 import { singleToken } from './settling.ts';
 import {
   HISTORY,
@@ -59,6 +61,18 @@ const recordStepsBodySchema = strictObject({
   suspend: [
     flag,
     'If `true`, the lease ends and the job waits until one of its steps finishes. The job keeps its lease if it has nothing to wait for, or if a listed call, signal or sleep has already finished.',
+  ],
+  awaitRoom: [
+    z
+      .array(
+        strictObject({
+          topic: [targetTopicField[0], 'A full or paused topic that has refused a child.'],
+          bytes: [wholeNumber(0, BODY_BYTES_MAX), "Size of that child's body, or an upper bound."],
+        }),
+      )
+      .max(JOB_STEPS_MAX)
+      .exactOptional(),
+    'With `suspend`, the job also wakes when one of the first 16 of these topics has room. It is then suspended even if it has no step to wait for. A client token needs the `publish` scope for the topics.',
   ],
   lastOrder: [
     wholeNumber(0).exactOptional(),

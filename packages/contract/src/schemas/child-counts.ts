@@ -6,6 +6,10 @@ const counts = {
   total: [integer, 'Number of children, including those that are not published yet.'],
   completed: [integer, 'Number of children that have completed.'],
   failed: [integer, 'Number of children that are dead letters or were removed without completing.'],
+  leftOut: [
+    integer.exactOptional(),
+    'Number of children that were not published, because their step has lost a race and was closed. It is omitted while it is 0.',
+  ],
 } as const;
 
 /** The children of all `call` and `calls` steps of a job. */

@@ -29,8 +29,8 @@ export function parseFlowId(id: string): number | undefined {
 /** Returns the field `children` of the job that owns a flow, if the job has called any. */
 export function describeChildCounts(flow: Flow | undefined): { children?: ChildCounts } {
   if (flow?.children === undefined) return {};
-  const { total, completed, failed } = flow.children;
-  return { children: { total, completed, failed } };
+  const { total, completed, failed, leftOut } = flow.children;
+  return { children: { total, completed, failed, ...(leftOut !== undefined && { leftOut }) } };
 }
 
 /** Serializes the properties of an object, each preceded by a comma. */

@@ -87,7 +87,8 @@ function* addChildren(state: QueueState, topic: Topic, command: Decoded): Sliced
   if (found?.step.call === undefined || from + messages.length > found.step.call.total)
     return { ...refused('step-conflict'), step: name };
   const { published } = found.step.call;
-  const remaining = from > published ? [] : messages.slice(published - from);
+  const isClosed = found.step.durable?.closedAfter !== undefined;
+  const remaining = isClosed || from > published ? [] : messages.slice(published - from);
   if (remaining.length === 0) return added(published);
 
   const target = state.topics.get(to);

@@ -103,7 +103,10 @@ function withAttempt(topic: Topic, peeked: PeekedMessage, state: QueueState): Pe
     ...peeked,
     ...(deadChild && { deadChild }),
     ...(ownFlow !== undefined && { ownFlow }),
-    ...(flow?.job?.isSuspended === true && { waitingFor: pendingStepsOf(flow) }),
+    ...(flow?.job?.isSuspended === true && {
+      // A refused child may have no step yet.
+      waitingFor: Math.max(pendingStepsOf(flow), flow.awaitedRoom ? 1 : 0),
+    }),
     ...(progress && { progress }),
     ...(firstDeliveredAt !== undefined && { firstDeliveredAt }),
   };

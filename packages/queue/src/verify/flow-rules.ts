@@ -7,6 +7,7 @@ import {
   type StepRow,
   type StepStatus,
   failuresOf,
+  countLeftOut,
   flowStateOf,
   isDeadChild,
   isUnrelatedCall,
@@ -19,6 +20,7 @@ import { isCallValid } from './child-rules.ts';
 
 export const isFlowValid = (flow: FlowRow): boolean =>
   failuresOf(flow).cancelled + (flow.phases?.forgotten ?? 0) <= flow.failed &&
+  (flow.awaitedRoom === undefined || flow.job?.isSuspended === true) &&
   (flowStateOf(flow) === 'running') === (flow.finishedAt === undefined);
 
 export const isStepValid = ({ status, hasFinished, hasResult, waitingFor }: StepRow): boolean =>
@@ -47,10 +49,14 @@ export function checkSteps(number: number, flow: FlowRow, steps: readonly StepRo
   ensure(isGraphValid(steps), `flow ${number} has inconsistent dependencies`);
 }
 
-function areChildCountsValid({ children }: FlowRow, steps: readonly StepRow[]): boolean {
+function areChildCountsValid(
+  { children, leftOutChildren = 0 }: FlowRow,
+  steps: readonly StepRow[],
+): boolean {
   const isStep = ({ awaitsKey, deadLinks, settledAs }: StepRow): boolean =>
     (awaitsKey ?? deadLinks ?? settledAs) === undefined;
   if (!steps.every((step) => isStep(step) && isCallValid(step))) return false;
+  if (leftOutChildren !== steps.reduce((sum, step) => sum + countLeftOut(step), 0)) return false;
   if (children === undefined) return steps.every(({ call }) => call === undefined);
   const counted = steps.reduce((sum, step) => addChildCounts(sum, step), NO_CHILDREN);
   const names = ['total', 'completed', 'failed', 'open'] as const;

@@ -93,7 +93,14 @@ export interface Flow {
   /** The numbers of up to `OUTPUT_TOPICS_MAX` topics that the job has left as its `homeTopic`, oldest first. */
   readonly formerHomes?: readonly number[];
   /** Set once a durable job has recorded a `call` or a `calls` step with `wideCalls`. */
-  readonly children?: ChildCounts;
+  readonly children?: ChildCounts & LeftOut;
+  /** Set while the job is suspended until one of these topics has room for its children. */
+  readonly awaitedTopics?: readonly string[];
+}
+
+interface LeftOut {
+  /** Number of children that were not published, because their step was closed. It is omitted while it is 0. */
+  readonly leftOut?: number;
 }
 
 /** Counts the children of all steps of a job. */
@@ -115,7 +122,7 @@ export interface CallDigests {
 }
 
 /** Describes the children of one `calls` step. */
-export interface CallChildren extends Omit<ChildCounts, 'open'> {
+export interface CallChildren extends Omit<ChildCounts, 'open'>, LeftOut {
   readonly topic: string;
   readonly published: number;
   readonly settle?: true;

@@ -1,7 +1,6 @@
 import type {
   CallChildren,
   Child,
-  ChildCounts,
   DurableStep,
   Flow,
   FlowState,
@@ -88,14 +87,21 @@ function describeFlow(flow: ModelFlow): Flow {
     ...(job?.generation !== undefined && { generation: job.generation }),
     ...(job?.home && { homeTopic: job.home.latest, formerHomes: listFormerHomes(job.home) }),
     ...(job?.countsChildren && { children: countChildren(job.calls) }),
+    ...(job?.room && { awaitedTopics: job.room.needs.map(({ topic }) => topic) }),
   };
 }
 
-function countChildren(steps: readonly ModelStep[]): ChildCounts {
+function countChildren(steps: readonly ModelStep[]): NonNullable<Flow['children']> {
   const single = steps.filter(({ durable }) => durable?.kind === 'call');
   const many = steps.flatMap(({ call }) => call?.children ?? []);
   const all = [...single, ...many];
+  const leftOut = steps.reduce(
+    (sum, { call, durable }) =>
+      sum + (call && durable?.closed ? call.total - call.children.length : 0),
+    0,
+  );
   return {
+    ...(leftOut > 0 && { leftOut }),
     total: steps.reduce((sum, { call }) => sum + (call?.total ?? 0), single.length),
     completed: all.filter(({ status }) => status === 'completed').length,
     failed: all.filter(({ status }) => status === 'dead' || status === 'removed').length,

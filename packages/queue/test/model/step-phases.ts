@@ -13,7 +13,7 @@ import {
   setStatus,
 } from './flow-steps.ts';
 import { type ModelMessage, shortened } from './model-message.ts';
-import type { DurableModelStep, ModelStep, ReferenceState } from './state.ts';
+import type { CallStep, DurableModelStep, ModelStep, ReferenceState } from './state.ts';
 
 type Report = 'success' | 'failure' | 'retry' | 'exhaustion' | 'catch';
 
@@ -80,6 +80,7 @@ export function fireTimer(state: ReferenceState, step: DurableModelStep): void {
 /** Closes a pending wait that is not on a queue, or reopens a closed one. */
 export function setClosed(state: ReferenceState, step: DurableModelStep, isClosed: boolean): void {
   const { durable } = step;
+  if (isCallStep(step)) return setCallClosed(state, step, isClosed);
   if (isClosed && durable.phase === 'pending' && step.queue === undefined) {
     durable.closed = true;
     step.closedAfter = new Set(step.flow.job?.calls);
@@ -90,6 +91,24 @@ export function setClosed(state: ReferenceState, step: DurableModelStep, isClose
     if ((durable.until ?? Infinity) < state.at) durable.until = state.at;
     enterPhase(state, step, 'pending');
   }
+}
+
+/** Closes a `calls` step that still has children to publish, or reopens a closed one. */
+function setCallClosed(state: ReferenceState, step: CallStep, isClosed: boolean): void {
+  const { call, durable } = step;
+  if (isClosed && step.status === 'live' && call.children.length < call.total) {
+    durable.closed = true;
+    step.closedAfter = new Set(step.flow.job?.calls);
+    call.needsHandler = false;
+    setCallPhase(state, step, 'completed', 'completed');
+  } else if (!isClosed && durable.closed) {
+    delete durable.closed;
+    step.closedAfter = undefined;
+    setCallPhase(state, step, 'live', 'pending');
+    step.hasFailed = false;
+    deriveCall(state, step);
+  }
+  setStatus(state, step, step.status);
 }
 
 function reportOf({ failure, retry }: StepUpdate): Report {
@@ -152,7 +171,7 @@ export function reportChild(
   { error, isCaught, isUnrelated }: NonNullable<StepUpdate['failure']>,
 ): void {
   const { durable, status } = step;
-  if (step.call && !step.hasFailed) return;
+  if (step.call && (!step.hasFailed || durable.closed)) return;
   durable.error = isCaught ? error : undefined;
   if (isCallStep(step)) {
     const { call } = step;

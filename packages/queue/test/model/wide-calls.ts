@@ -36,7 +36,7 @@ export function addChildren(
     published: children.length,
   });
   const messages = command.messages.filter((_, at) => from + at >= children.length);
-  if (from > children.length || messages.length === 0) return done();
+  if (step.durable.closed || from > children.length || messages.length === 0) return done();
   const target = state.topics.find((each) => each.name === to);
   if (target === undefined) return { ...refused('unknown-topic'), topic: to };
 

@@ -673,6 +673,22 @@ const version27: Row[] = [
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
 const version28: Row[] = [
   [
+    'record-steps that closes a calls step',
+    `01 29 0000 ${LEASE_HEX} 01000000 20 01000000 61 04 01 00`,
+    { kind: 'record-steps', ...LEASE, steps: [{ name: 'a', kind: 'calls', closed: true }] },
+  ],
+  [
+    'record-steps that waits for room',
+    `01 29 0201 ${LEASE_HEX} 00000000 00 01000000 01000000 75 03000000`,
+    {
+      kind: 'record-steps',
+      ...LEASE,
+      steps: [],
+      suspend: true,
+      awaitRoom: [{ topic: 'u', bytes: 3 }],
+    },
+  ],
+  [
     'record-steps with a typed result',
     `01 29 0000 ${LEASE_HEX} 01000000 01 01000000 61 00 06000000 23 7b7d 00 5b5d`,
     {

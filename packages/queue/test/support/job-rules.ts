@@ -69,7 +69,10 @@ function* inCall(
   const live = children.filter(isLive);
   const hasResults =
     children.filter(({ state }) => settle ?? state === 'completed').length === total;
-  if (isIdle && durable?.phase === 'completed' && (live.length > 0 || !hasResults))
+  if ((counts.leftOut ?? 0) !== (durable?.closed ? total - published : 0))
+    yield `${subject} miscounts the children that it has left out`;
+  const hasCompleted = durable?.phase === 'completed' && !durable.closed;
+  if (isIdle && hasCompleted && (live.length > 0 || !hasResults))
     yield `${subject} completed before its children`;
   const isStuck = (child: FlowStep): boolean =>
     child.state === 'waiting' && !waitsForOwnStep(machine, child);
@@ -88,8 +91,13 @@ const hasLiveAncestor = ({ after }: FlowStep, steps: readonly FlowStep[]): boole
 function waitsForOwnStep(machine: QueueMachine, { topic, sequence }: FlowStep): boolean {
   const { ownFlow } = machine.message(topic, sequence) ?? {};
   const steps = ownFlow === undefined ? [] : (machine.flows.snapshot(ownFlow)?.steps ?? []);
-  return steps.slice(1).some(endsByItself);
+  return steps.slice(1).some(endsByItself) || awaitsRoom(machine, ownFlow ?? 0);
 }
+
+/** Returns whether a job waits for room, and the machine will still look for that room. */
+const awaitsRoom = (machine: QueueMachine, flow: number): boolean =>
+  machine.flows.find(flow)?.awaitedTopics !== undefined &&
+  (machine.nextDue() ?? Infinity) <= machine.time + 30_000;
 
 function* inStepRecords(
   { flows }: QueueMachine,
@@ -119,7 +127,12 @@ function* inDurableJob(
   if (own?.state === 'removed' && !lingers)
     yield `the steps of flow ${flow} have outlived their job`;
   const isStep = own && machine.message(own.topic, own.sequence)?.message.job?.step;
-  if (own?.state === 'waiting' && !isStep && !steps.some(endsByItself))
+  if (
+    own?.state === 'waiting' &&
+    !isStep &&
+    !steps.some(endsByItself) &&
+    !awaitsRoom(machine, flow)
+  )
     yield `the job of flow ${flow} waits forever`;
   for (const { name, state, durable, topic } of steps)
     if (

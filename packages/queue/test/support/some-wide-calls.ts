@@ -4,6 +4,7 @@ import { type StepUpdate, defaultKeySettings } from '@rrmq/queue/internal';
 import * as fc from 'fast-check';
 import type { Act, SettleStep, Step } from './history.ts';
 import { settingsWith } from './script.ts';
+import { someBoundedCalls } from './some-bounded-calls.ts';
 import {
   ADVANCE,
   URGENT,
@@ -187,4 +188,6 @@ export const someWideCalls: fc.Arbitrary<Step[]> = withTopics(
 export const someWideHistories: fc.Arbitrary<Step[]> = fc.oneof(
   someWideCalls.map((steps) => [RAISE, ...steps]),
   withSmallBudget(someWideCalls),
+  someBoundedCalls.map((steps) => [RAISE, ...steps]),
+  withSmallBudget(someBoundedCalls),
 );

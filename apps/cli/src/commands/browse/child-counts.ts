@@ -6,7 +6,8 @@ export function describeChildren({
   children,
 }: Pick<StoredMessage, 'children'>): string | undefined {
   if (children === undefined) return undefined;
-  const { total, completed, failed } = children;
+  const { total, completed, failed, leftOut = 0 } = children;
   const failures = failed === 0 ? '' : `, ${formatInteger(failed)} failed`;
-  return `${formatInteger(completed)} of ${formatInteger(total)} completed${failures}`;
+  const omissions = leftOut === 0 ? '' : `, ${formatInteger(leftOut)} left out`;
+  return `${formatInteger(completed)} of ${formatInteger(total)} completed${failures}${omissions}`;
 }

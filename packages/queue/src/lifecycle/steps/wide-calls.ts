@@ -7,7 +7,7 @@ import { toChildIndex } from '../../message/child-positions.ts';
 import { Effect, hashEffect } from '../../results/state-hash.ts';
 import { type CallRow, type DeadLinks, countLiveChildren } from '../../state/jobs/child-rows.ts';
 import { toCallId, toChildId } from '../../state/jobs/children.ts';
-import type { StoredPhase } from '../../state/jobs/durable-rows.ts';
+import type { DurableRow, StoredPhase } from '../../state/jobs/durable-rows.ts';
 import { type StepRow, type StepStatus, phaseOfStatus } from '../../state/jobs/flow-rows.ts';
 import type { Flows, StepId } from '../../state/jobs/flows.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -167,6 +167,32 @@ export function changeCall(state: QueueState, id: StepId, before: StepRow, call:
   else changeStep(state, id, { before, after });
 }
 
+/** Completes a step that has unpublished children, and so leaves those out. Its published children keep running. */
+export function closeCall(
+  state: QueueState,
+  id: StepId,
+  before: StepRow,
+  closedAfter: number,
+): void {
+  const { call, durable, status } = before;
+  if (call === undefined || durable === undefined) return;
+  if (status !== 'live' || call.published === call.total) return;
+  const closed = { ...before, durable: { ...durable, closedAfter } };
+  changeStep(state, id, { before, after: withPhase(closed, 'completed', 'completed') });
+}
+
+/** Lets a closed step publish its remaining children after all. `durable` is its row without `closedAfter`. */
+export function reopenCall(
+  state: QueueState,
+  id: StepId,
+  before: StepRow,
+  durable: DurableRow,
+): void {
+  if (before.call === undefined) return;
+  const open: StepRow = { ...before, status: 'live', hasFinished: false, durable };
+  changeStep(state, id, { before, after: follow(open, before.call) });
+}
+
 interface CallReport {
   readonly error: string;
   readonly isCaught: boolean;
@@ -182,6 +208,7 @@ export function markCallFailure(
 ): void {
   const { call, durable } = before;
   if (call === undefined || durable === undefined || !before.hasFinished) return;
+  if (durable.closedAfter !== undefined) return;
   const thrown = isUnrelated ? 'unrelated' : 'child';
   const marked = patch(call, { thrown: call.settle && !isCaught ? thrown : 'nothing' });
   const step = isCaught

@@ -5,6 +5,7 @@ import {
   TEXT,
   U32,
   U64,
+  listOf,
   maybe,
   oneOf,
   struct,
@@ -12,7 +13,7 @@ import {
   u32Within,
   where,
 } from '../../bytes/layout.ts';
-import { CHILDREN_MAX, CHILD_DIGEST_BYTES } from '../../limits.ts';
+import { AWAITED_TOPICS_MAX, CHILDREN_MAX, CHILD_DIGEST_BYTES } from '../../limits.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
 import type { CallDigests, ChildCounts } from '../../views/job-view.ts';
 
@@ -68,6 +69,20 @@ export interface ChildParts {
   readonly settledAs?: SettledFailure | undefined;
 }
 
+/** A topic that has refused a child, and the size of the body for which it needs room. */
+export interface NeededRoom {
+  readonly topic: string;
+  readonly bytes: number;
+}
+
+/** What a suspended job with refused children waits for. Room in one of the topics is enough. */
+export interface AwaitedRoom {
+  readonly needs: readonly NeededRoom[];
+  readonly since: number;
+  /** When the next `room` task is due. */
+  readonly checkAt: number;
+}
+
 export const countLiveChildren = ({ published, completed, dead, removed }: CallRow): number =>
   published - completed - dead - removed;
 
@@ -100,6 +115,12 @@ export const CALL_ROW = where(
   }),
   ({ published, total }) => published <= total,
 );
+
+export const NEEDED_ROOM = listOf(
+  u32Within(1, AWAITED_TOPICS_MAX),
+  struct<NeededRoom>({ topic: TOPIC_NAME, bytes: U32 }),
+);
+export const AWAITED_ROOM = struct<AwaitedRoom>({ needs: NEEDED_ROOM, since: U64, checkAt: U64 });
 
 const DIGEST = textWithin(1, 64);
 export const CALL_DIGESTS = { ordered: DIGEST, unordered: DIGEST };

@@ -6,7 +6,7 @@ import { stateOf } from '../topics/topic.ts';
 import type { CallRow } from './child-rows.ts';
 import { findFailedIndex, toChildId } from './children.ts';
 import type { DurableRow } from './durable-rows.ts';
-import { type StepRow, hasMessage } from './flow-rows.ts';
+import { type StepRow, countLeftOut, hasMessage } from './flow-rows.ts';
 import type { StepId } from './flows.ts';
 import { translateTopic } from './home-topic.ts';
 import { readEvents } from './output-rows.ts';
@@ -130,7 +130,14 @@ function describeCall(
   fields: Omit<FlowStep, 'state' | 'progress'>,
 ): FlowStep {
   const { topic, total, published, completed, dead, removed, settle } = row.call;
-  const counts = { total, published, completed, failed: dead + removed };
+  const leftOut = countLeftOut(row);
+  const counts = {
+    total,
+    published,
+    completed,
+    failed: dead + removed,
+    ...(leftOut > 0 && { leftOut }),
+  };
   const { digests } = row;
   const children = { topic, ...counts, ...(settle && { settle }), ...(digests && { digests }) };
   const failedIndex = findFailedIndex(row);
