@@ -198,12 +198,12 @@ def test_a_caught_child_failure_survives_a_redrive_of_the_child(
     assert set(reasons) == {"broken"}
 
 
-def test_a_paused_child_topic_delays_the_job_without_a_failure(
+def test_a_paused_child_topic_suspends_the_job_without_a_failure(
     cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic
 ) -> None:
     cluster.api("POST", f"topics/{target.name}/pause", publishing=True)
     topic.start(lambda job: job.call("child", target, 1), idle=0)
-    assert cluster.wait_for_state(topic.name, topic.publish(1).id, "delayed")["failures"] == 0
+    assert cluster.wait_for_state(topic.name, topic.publish(1).id, "waiting")["failures"] == 0
 
 
 def test_a_stopping_worker_hands_the_job_over_between_steps(topic: rrmq.Topic) -> None:

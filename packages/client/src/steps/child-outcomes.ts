@@ -20,6 +20,7 @@ export interface ChildOutcomes {
 /** Returns whether a finished call has yet to read its outcomes. Without `settle`, a failed step says all that is needed. */
 export const lacksOutcomes = (step: RecordedStep, outcomes: ChildOutcomes | undefined): boolean =>
   step.kind === 'calls' &&
+  step.closed !== true &&
   outcomes?.order !== step.order &&
   (step.phase === 'completed' || step.children?.settle === true);
 

@@ -3,7 +3,6 @@ import { isBlockedCode } from '../handlers/settle-errors.ts';
 import { performance } from '../platform/timers.ts';
 import type { ChildList } from './child-list.ts';
 import type { ExecutionHost } from './execution-host.ts';
-import type { StepUpdate } from './step-journal.ts';
 import { addChildren } from './step-requests.ts';
 
 /** The pause after a topic has refused a page. It doubles with each refusal in a row. */
@@ -24,8 +23,6 @@ interface Progress {
   published: number;
   pauseMs: number;
   notBeforeMs: number;
-  /** Whether a published child may be unfinished, so that its end would wake a suspended job. */
-  canWake: boolean;
 }
 
 /**
@@ -48,8 +45,12 @@ export class ChildPublisher {
     return !this.isEmpty && this.retryTimes.some((ms) => ms <= performance.now());
   }
 
-  get topics(): string[] {
-    return Array.from(this.#fanOuts.keys(), ({ children }) => children.topic);
+  /** The topic and the largest body of each fan-out. */
+  get sizes(): [topic: string, bytes: number][] {
+    return Array.from(this.#fanOuts.keys(), ({ children }) => [
+      children.topic,
+      children.largestBytes,
+    ]);
   }
 
   /** The time from which the next page of each fan-out may be sent. */
@@ -59,26 +60,12 @@ export class ChildPublisher {
 
   /** Adds a fan-out. It replaces that of a failed attempt of the enclosing step function. */
   add(fanOut: FanOut, published: number): void {
-    for (const each of this.#fanOuts.keys())
-      if (each.name === fanOut.name) this.#fanOuts.delete(each);
-    this.#fanOuts.set(fanOut, { published, pauseMs: 0, notBeforeMs: 0, canWake: published > 0 });
+    this.remove(fanOut.name);
+    this.#fanOuts.set(fanOut, { published, pauseMs: 0, notBeforeMs: 0 });
   }
 
-  /** Returns whether the job can wait for the children that this call has published so far. */
-  canWake(name: string): boolean {
-    for (const [fanOut, { canWake }] of this.#fanOuts) if (fanOut.name === name) return canWake;
-    return false;
-  }
-
-  /** Returns the updates that make the cluster refuse a suspension from which no child would wake the job. */
-  listAwaited(): StepUpdate[] {
-    const awaited = [...this.#fanOuts].filter(([, { canWake }]) => canWake);
-    return awaited.map(([{ name }]) => ({ name, kind: 'calls', members: '' }));
-  }
-
-  /** Notes that the cluster has found nothing for the job to wait for. */
-  noteRefusedSuspension(): void {
-    for (const progress of this.#fanOuts.values()) progress.canWake = false;
+  remove(name: string): void {
+    for (const each of this.#fanOuts.keys()) if (each.name === name) this.#fanOuts.delete(each);
   }
 
   discard(): void {
@@ -97,7 +84,7 @@ export class ChildPublisher {
       progress.notBeforeMs = performance.now() + progress.pauseMs;
       return;
     }
-    Object.assign(progress, { published, pauseMs: 0, canWake: published > 0 });
+    Object.assign(progress, { published, pauseMs: 0 });
     if (published === fanOut.children.total) this.#fanOuts.delete(fanOut);
     fanOut.onPublished(published);
   }

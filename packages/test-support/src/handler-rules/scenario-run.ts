@@ -145,6 +145,7 @@ export class ScenarioRun {
       schema,
       hooks,
       options,
+      sharedSlots,
       process,
       release,
       key,
@@ -157,7 +158,9 @@ export class ScenarioRun {
     let current: unknown = 'the setup';
     try {
       await this.#createTopics();
-      const start = { start: { handler, handlers, schema, hooks, options, process, release } };
+      const start = {
+        start: { handler, handlers, schema, hooks, options, sharedSlots, process, release },
+      };
       for (const action of splitDeploys([
         { publish: 'job', key, message },
         ...before,

@@ -147,6 +147,7 @@ export class ScenarioWorkers implements Disposable {
     return {
       prefix: this.#prefix,
       consumers,
+      sharedSlots: this.#spec.sharedSlots,
       effects: this.effects,
       openGates: [...this.#openGates],
     };

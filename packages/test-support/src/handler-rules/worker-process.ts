@@ -17,6 +17,7 @@ export interface WorkerSetup {
   /** The real name of a topic is this prefix followed by its name in the scenario. */
   readonly prefix: string;
   readonly consumers: readonly ConsumerSetup[];
+  readonly sharedSlots: number | undefined;
   /** The effects of the scenario's earlier workers. */
   readonly effects: readonly unknown[];
   readonly openGates: readonly string[];

@@ -14,6 +14,7 @@ import {
   type HandlerConsumer,
   Reject,
   RetryLater,
+  SharedSlots,
   Snooze,
   type StandardSchema,
   type StepContext,
@@ -131,6 +132,7 @@ function describeError(error: unknown): string {
 /** The state that the jobs of one worker share, like the module-level variables of an application. */
 class Worker {
   readonly prefix: string;
+  readonly slots: SharedSlots | undefined;
   readonly consumers: HandlerConsumer<Program | null>[];
   readonly #number: number;
   readonly #effects: unknown[];
@@ -140,7 +142,8 @@ class Worker {
   #permit: Promise<unknown> = Promise.resolve();
   #context: AsyncResource | undefined;
 
-  constructor(number: number, { prefix, consumers, effects, openGates }: WorkerSetup) {
+  constructor(number: number, { prefix, consumers, sharedSlots, effects, openGates }: WorkerSetup) {
+    this.slots = sharedSlots === undefined ? undefined : new SharedSlots(sharedSlots);
     this.prefix = prefix;
     this.#number = number;
     this.#effects = [...effects];
@@ -202,6 +205,7 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
     start(job.body ?? program, job);
   const options: HandleOptions<Program | null> = {
     ...setup.options,
+    ...(worker.slots && { slots: worker.slots }),
     ...(middleware && {
       middleware: middleware.map((each) => (job, next) => start(each, job, { next })),
     }),
@@ -343,7 +347,9 @@ function run(op: Program, scope: Scope): unknown {
   const start = (program: Program) => new Promise((resolve) => resolve(run(program, scope)));
   // A race can close only a branch that is a wait itself.
   const branchOff = (program: Program) =>
-    ['signal', 'sleep', 'join'].some((name) => name in program && !Array.isArray(program))
+    ['signal', 'sleep', 'callMany', 'join'].some(
+      (name) => name in program && !Array.isArray(program),
+    )
       ? Promise.resolve(run(program, scope))
       : start(program);
   if (Array.isArray(op)) return runSequence(op, scope);

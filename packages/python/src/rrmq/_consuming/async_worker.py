@@ -228,8 +228,10 @@ class AsyncJob(BaseJob[Body]):
 
         The other branches keep running. With `cancel_losers`, those that are calls of `wait_for_signal` or
         `sleep` are closed once the winner is final. They raise `RrmqError`, and a late signal is refused.
+        A `call_many` that has yet to publish some children is closed too, and leaves them out.
         """
-        closable = (AsyncJob.sleep.__code__, AsyncJob.wait_for_signal.__code__) if cancel_losers else ()
+        waits = (AsyncJob.sleep.__code__, AsyncJob.wait_for_signal.__code__, AsyncJob.call_many.__code__)
+        closable = waits if cancel_losers else ()
         return await self._durable().race(name, branches, closable)
 
     def signals(

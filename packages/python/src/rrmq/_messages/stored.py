@@ -49,6 +49,8 @@ class ChildCounts:
     total: int
     completed: int
     failed: int
+    left_out: int = 0
+    """The children that were not published, because their call lost a race with `cancel_losers`."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -152,7 +154,9 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
             OpenStep(each["name"], each["kind"], parse_time(each.get("until")), each.get("error"))
             for each in fields.get("waitsFor", ())
         ],
-        children=ChildCounts(counts["total"], counts["completed"], counts["failed"]) if counts else None,
+        children=ChildCounts(counts["total"], counts["completed"], counts["failed"], counts.get("leftOut", 0))
+        if counts
+        else None,
         _fields=fields,
         _codec=codec,
     )

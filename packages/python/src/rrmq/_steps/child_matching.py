@@ -21,7 +21,8 @@ def match_children(journal: Journal, outbox: Outbox, call: Call, fan_out: FanOut
     if children["total"] != fan_out.total:
         text = f'Step "{call.name}" was recorded with {children["total"]} children, not {fan_out.total}.'
         raise StepConflict(f"{text} Compute the list of children inside a step.", "children")
-    if children["topic"] != call.topic and children["published"] < children["total"]:
+    has_unpublished = children["published"] < children["total"] and "closed" not in step.fields
+    if children["topic"] != call.topic and has_unpublished:
         text = f'Step "{call.name}" has begun to publish its children to topic "{children["topic"]}".'
         raise StepConflict(text, "children")
     if (recorded := children.get("digests")) is None:

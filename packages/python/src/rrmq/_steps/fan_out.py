@@ -67,7 +67,7 @@ class FanOut:
 
     def find_cursor(self, step: Step) -> int | None:
         """Returns the first child whose result must be fetched before the handler gets the step's outcome."""
-        if step.phase != "completed" and not step.collects_failures:
+        if "closed" in step.fields or (step.phase != "completed" and not step.collects_failures):
             return None
         if step.order != self._order:
             self.results, self._order = [], step.order

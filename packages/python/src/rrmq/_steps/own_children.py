@@ -1,6 +1,7 @@
-"""Detects when a run blocks its children in the job's own topic, which compete for slots and leases."""
+"""Detects when a run blocks its children, because they compete with it for slots and leases."""
 
 from .api import Exclusion
+from .calls import CallState
 from .run_context import RunContext
 from .run_dispatcher import RunDispatcher
 
@@ -20,6 +21,11 @@ class OwnChildren:
         topic = self._consumer.codec.name
         has_own_child = self._ledger.children[topic] > 0 or topic in self._ledger.list_refused()
         return has_own_child and not self._dispatcher.is_working()
+
+    def need_shared_slot(self) -> bool:
+        """Returns whether all running functions only wait, while other topics may need the shared slot."""
+        is_waiting = self._ledger.has(CallState.RUNNING) and not self._dispatcher.is_working()
+        return is_waiting and self._delivery.run.shares_slots
 
     def need_lease(self) -> bool:
         """Returns whether the lease certainly blocks a child. Only that justifies repeating the functions."""

@@ -189,9 +189,13 @@ class StepStore:
             self.finish(step, "timed-out" if step["kind"] == "signal" else "completed")
 
     def _set_closed(self, step: Json, *, is_closed: bool) -> None:
-        if is_closed and step["phase"] == "pending":
+        children = step.get("children", {})
+        left_out = children.get("total", 0) - children.get("published", 0)
+        if is_closed and step["phase"] == "pending" and (left_out or not children):
+            children["leftOut"] = left_out
             self.finish(step, "timed-out" if step["kind"] == "signal" else "completed", closed=True)
         elif not is_closed and step.pop("closed", False):
+            children.pop("leftOut", None)
             self._change(step, phase="pending", order=0)
             if "isOver" in step:
                 self._end_wait(step)
