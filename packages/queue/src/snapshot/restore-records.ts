@@ -450,6 +450,8 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
     case 'flow':
       if ((value.searchedIn ?? value.suspectIn ?? value.unsearchedFrom) !== undefined)
         return 'completeSearches';
+      if (value.awaitedRoom !== undefined) return 'awaitedRoom';
+      if (value.leftOutChildren !== undefined) return 'closedCalls';
       if (value.calledIn !== undefined) return 'callingTopics';
       if ((value.children ?? value.countsAllChildren) !== undefined) return 'wideCalls';
       if (value.home !== undefined) return 'portableSteps';
@@ -482,6 +484,7 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
       if (value.kind === 'notify' || value.kind === 'delete' || value.kind === 'scan')
         return 'base';
       if (value.kind === 'search') return 'completeSearches';
+      if (value.kind === 'room') return 'awaitedRoom';
       if (value.kind === 'forget') return 'stepReruns';
       return value.kind === 'release' ? 'flowOutcomes' : 'durableSteps';
     default:

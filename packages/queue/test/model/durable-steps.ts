@@ -8,6 +8,7 @@ import { type TokenParts, TokenSigner, tokenWords } from '../../src/message/leas
 import { type QueueResult, type Refused, messageId, refused } from '../../src/results/result.ts';
 import type { DurableStep } from '../../src/views/job-view.ts';
 import type { CallDigests } from '../../src/views/job-view.ts';
+import { startRoomWait } from './awaited-room.ts';
 import { charge } from './budget.ts';
 import { freeAncestors } from './deadlocks.ts';
 import { endTtl } from './expiry.ts';
@@ -21,6 +22,7 @@ import {
   giveOutcome,
   ownStepOf,
   setStatus,
+  suspensionOf,
 } from './flow-steps.ts';
 import { wake } from './flows.ts';
 import { createClaims } from './held-keys.ts';
@@ -148,12 +150,15 @@ export function recordSteps(
     if (durable?.kind === key.kind && durable.phase !== 'kept') durable.difference = difference;
   }
   endTtl(state, topic, held);
-  const suspends = command.suspend === true && isCurrent && mustWait(job, steps);
+  const suspends = command.suspend === true && isCurrent && mustWait(job, command);
   if (suspends && flow.job) {
     flow.job.isSuspended = true;
     saveFirstDelivery(state, { topic, held, lease });
     rememberSettlement(topic, held, 'release');
-    suspend(state, job, flow);
+    const { awaitRoom } = command;
+    if (awaitRoom !== undefined) startRoomWait(state, flow, awaitRoom);
+    if (awaitRoom !== undefined && !isCalling(flow)) topic.move(held, suspensionOf(flow));
+    else suspend(state, job, flow);
   }
   return recorded(job, steps, suspends);
 }
@@ -174,11 +179,17 @@ function inOrderOfArrival(handler: Handler, updates: readonly Update[]): Update[
 }
 
 /** Returns whether a job has something to wait for, and has seen the outcome of every listed step that has finished. */
-const mustWait = (handler: WithFlow<Handler>, updates: readonly StepUpdate[]): boolean =>
-  countAwaited(handler.flow) > 0 &&
-  updates.every(
+const mustWait = (handler: WithFlow<Handler>, { steps, awaitRoom }: RecordSteps): boolean =>
+  (countAwaited(handler.flow) > 0 || awaitRoom !== undefined) &&
+  steps.every(
     (each) =>
       each.kind === 'run' || each.failure !== undefined || isAwaited(findStep(handler, each)),
+  );
+
+const isCalling = ({ steps }: ModelFlow): boolean =>
+  steps.some(
+    ({ status, durable, call }) =>
+      status === 'live' && (durable?.kind === 'call' || (call !== undefined && !call.needsHandler)),
   );
 
 const isAwaited = (step: DurableModelStep | undefined): boolean =>

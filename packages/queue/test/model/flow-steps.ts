@@ -95,7 +95,7 @@ export const suspensionOf = (
   delay,
   awaited: {
     get size() {
-      return countAwaited(flow);
+      return countAwaited(flow) || (flow.job?.room ? 1 : 0);
     },
   },
 });
@@ -234,6 +234,7 @@ function updateJob(state: ReferenceState, own: ModelStep, before: Status, cause?
   durable.phase = PHASES_OF_MESSAGES[status];
   if (!isOpen(own)) job.forgetting = undefined;
   const redrivesChildren = before === 'dead' && steps.some(isDeadChild);
+  job.room = undefined;
   job.isSuspended = status === 'live' && (redrivesChildren || job.forgetting !== undefined);
   if (status === 'live') job.state = cause === 'dead-letter-topic' ? 'failed' : 'running';
   else if (status !== 'completed') job.state = cause === 'cancel' ? 'cancelled' : 'failed';

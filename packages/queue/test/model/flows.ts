@@ -6,6 +6,7 @@ import { CHILD_COST, FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../sr
 import { toChildPosition } from '../../src/message/child-positions.ts';
 import { type QueueResult, heldByDeadLetter, refused } from '../../src/results/result.ts';
 import { hasRoom, waitForKey } from './admitted-children.ts';
+import { endsRoomWait } from './awaited-room.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
 import { examineSuspects } from './deadlocks.ts';
 import { hasBegun, setTtl, topicTtlOf } from './expiry.ts';
@@ -269,6 +270,7 @@ function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: M
   if (!state.flows.has(number) || own === undefined || job === undefined) return;
   if (kind === 'redrive-children' && own.status !== 'live') return;
   if (kind === 'forget' && job.forgetting === undefined) return;
+  if (kind === 'room') return endsRoomWait(state, step.flow) ? wake(state, own) : undefined;
   if (kind === 'admit') return admitChildren(state, task);
   if (kind === 'forget' && job.forgetting?.has(step) && isCallStep(step) && step.call.children[0]) {
     state.flowTasks.unshift(task);
@@ -367,6 +369,7 @@ export function wake(state: ReferenceState, own: ModelStep): void {
   const { job } = own.flow;
   if (job?.isSuspended !== true) return;
   job.isSuspended = false;
+  job.room = undefined;
   cancelTask(state, 'wake', own);
   const { keys } = own.topic.settings;
   const hasRates = Boolean(keys?.rate) || keys?.exceptions.some(({ rate }) => rate) === true;

@@ -3,6 +3,7 @@ import type { BudgetLimits } from '../../src/limits.ts';
 import type { JobId } from '../../src/message/job-fields.ts';
 import type { NewMessage } from '../../src/message/message.ts';
 import type { QueueResult } from '../../src/results/result.ts';
+import type { AwaitedRoom } from '../../src/state/jobs/child-rows.ts';
 import type { DurableTask } from '../../src/state/jobs/flow-rows.ts';
 import type { DurableStep, FlowIdentity, FlowState } from '../../src/views/job-view.ts';
 import type { ClientToken, Subscription } from '../../src/views/queue-view.ts';
@@ -135,6 +136,8 @@ interface ModelJob {
   state: FlowState;
   lastOrder: number;
   isSuspended: boolean;
+  /** Set while the job is suspended until a topic has room. */
+  room?: AwaitedRoom | undefined;
   isRetained: boolean;
   generation?: number;
   /** Whether the job has called a child with `wideCalls`. */

@@ -104,7 +104,7 @@ export class Dispatcher<Body> {
       prefetcher,
       options: options.durable,
       lifecycle,
-      hasFreeSlot: () => slots.free > 0,
+      slots,
       onError,
     });
     this.#runParts = {

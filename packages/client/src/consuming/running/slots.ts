@@ -11,6 +11,8 @@ export class Slots {
   gate: RequestGate | undefined;
   readonly #onFree: () => void;
   #taken = 0;
+  /** How many of the taken slots belong to runs that have given up their shared slot. */
+  #kept = 0;
 
   constructor(limit: number, onFree: () => void) {
     this.limit = limit;
@@ -26,7 +28,7 @@ export class Slots {
   join(shared: SharedSlots, demand: Omit<Member, 'countTaken' | 'countAllowed'>): void {
     const share = shared.join({
       ...demand,
-      countTaken: () => this.#taken,
+      countTaken: () => this.#taken - this.#kept,
       countAllowed: () => this.limit - this.#taken,
     });
     this.share = share;
@@ -47,6 +49,13 @@ export class Slots {
   take(): void {
     this.#taken++;
     this.share?.noteTaken();
+  }
+
+  /** Starts or ends counting a run that has no shared slot toward `limit`. */
+  keep(change: 1 | -1): void {
+    this.#taken += change;
+    this.#kept += change;
+    if (change < 0) this.#onFree();
   }
 
   giveBack(): void {

@@ -132,8 +132,15 @@ class HandlerRun(HandlerCall[Delivery]):
         for each in self.deliveries:
             self._parts.observer.note_limit(each, self.limit)
 
-    def move_to(self, state: Literal["running", "idle"]) -> None:
-        """Moves a durable run. Only `Slots` moves it back to `running`, where its timeout starts again."""
+    @property
+    def shares_slots(self) -> bool:
+        return self._parts.slots.share is not None
+
+    def move_to(self, state: Literal["running", "idle"], *, keeps_own_slot: bool = False) -> None:
+        """Moves a durable run. Only `Slots` moves it back to `running`, where its timeout starts again.
+
+        With `keeps_own_slot`, an idle run gives up only its shared slot.
+        """
         parts = self._parts
         if state == "running":
             self.count_from(monotonic())
@@ -144,7 +151,7 @@ class HandlerRun(HandlerCall[Delivery]):
             if self.state in HOLDS_SLOT:
                 parts.observer.note_ended(self.deliveries[0])
             if self.state not in ("hung", "ended"):
-                self._enter("idle")
+                self._enter("idle", keeps_own_slot=keeps_own_slot)
         parts.ticker.changed.set()
         parts.slots.on_available()
 
@@ -153,6 +160,8 @@ class HandlerRun(HandlerCall[Delivery]):
         slots = self._parts.slots
         with slots.lock:
             if self.state == "idle":
+                # Returning runs precede new jobs, so no new job gets this slot.
+                slots.keeping.discard(self)
                 slots.returning[self] = None
                 slots.fill()
             return self.state in HOLDS_SLOT
@@ -284,17 +293,20 @@ class HandlerRun(HandlerCall[Delivery]):
             self._enter("ended")
         parts.ticker.wake()
 
-    def _enter(self, state: HandlerRunState) -> None:
+    def _enter(self, state: HandlerRunState, *, keeps_own_slot: bool = False) -> None:
         """Changes the state. After the constructor, this is the only code that takes or returns a slot."""
         slots, previous = self._parts.slots, self.state
         self.state = state
         if previous == "idle":
             slots.idle.remove(self)
+            slots.keeping.discard(self)
             slots.returning.pop(self, None)
         elif previous == "hung":
             slots.hung.remove(self)
         if state == "idle":
             slots.idle.add(self)
+            if keeps_own_slot:
+                slots.keeping.add(self)
         elif state == "hung":
             slots.hung.add(self)
         if state not in HOLDS_SLOT:

@@ -44,6 +44,8 @@ class Slots(Generic[R]):
         self.idle: set[R] = set()
         self.hung: set[R] = set()
         self.returning: dict[R, None] = {}
+        # The idle runs that have given up only their shared slot.
+        self.keeping: set[R] = set()
         # When a run last gave up its slot.
         self.left_at = 0.0
         self.available = threading.Condition(self.lock)
@@ -54,18 +56,22 @@ class Slots(Generic[R]):
 
     @property
     def is_closed(self) -> bool:
-        return self._controls.is_paused or len(self.idle) >= self._controls.waiting_max
+        return self._controls.is_paused or len(self.idle) - len(self.keeping) >= self._controls.waiting_max
+
+    @property
+    def _taken(self) -> int:
+        return len(self.running) + len(self.keeping)
 
     def count_free(self) -> int:
         """Returns how many new runs may start."""
         if self.is_closed:
             return 0
-        free = self._controls.concurrency - self._controls.reserved_slots - len(self.running)
+        free = self._controls.concurrency - self._controls.reserved_slots - self._taken
         return max(min(free, self.share.count_available()) if self.share else free, 0)
 
     def count_allowed(self) -> int:
         """Returns how many runs could start or continue if there were enough shared slots."""
-        unused = self._controls.concurrency - len(self.running)
+        unused = self._controls.concurrency - self._taken
         return max(unused - self._controls.reserved_slots, min(unused, len(self.returning)))
 
     def take(self, run: R) -> None:
@@ -83,7 +89,7 @@ class Slots(Generic[R]):
 
     def fill(self) -> None:
         """Gives the free slots to returning runs first, and then to the threads that wait for a job."""
-        while self.returning and len(self.running) < self._controls.concurrency:
+        while self.returning and self._taken < self._controls.concurrency:
             if self.share and self.share.count_available() <= 0:
                 break
             next(iter(self.returning)).move_to("running")

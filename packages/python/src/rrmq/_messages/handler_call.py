@@ -66,7 +66,11 @@ class HandlerCall(Generic[D]):
 
     def set_limit(self, seconds: float | None, retry_on: tuple[type[BaseException], ...] | None) -> None: ...
 
-    def move_to(self, state: Literal["running", "idle"]) -> None: ...
+    @property
+    def shares_slots(self) -> bool:
+        return False
+
+    def move_to(self, state: Literal["running", "idle"], *, keeps_own_slot: bool = False) -> None: ...
 
     def request_slot(self) -> bool:
         return False

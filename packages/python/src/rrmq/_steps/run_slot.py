@@ -4,6 +4,7 @@ import math
 from time import monotonic
 
 from .._errors import Snooze
+from .calls import CallState
 from .run_context import RunContext
 from .run_state import RunState
 
@@ -18,6 +19,7 @@ class RunSlot:
         self._host = run.host
         self._delivery = run.delivery
         self._hosted = run.hosted
+        self._ledger = run.ledger
         self._turns = run.turns
         self._lifecycle = run.lifecycle
         self.idle_since = 0.0
@@ -26,6 +28,8 @@ class RunSlot:
         self.is_dismissed = False
         self._requested_at = math.inf
         self._drains_without_slot = False
+        # Whether the run gives up only its shared slot.
+        self._keeps_own = False
 
     def take(self, *, may_end: bool) -> bool:
         """Returns whether the run may work. An idle run must get a slot first."""
@@ -38,19 +42,23 @@ class RunSlot:
             else:
                 self._requested_at = min(self._requested_at, monotonic())
                 seconds = DISMISSED_SLOT_SECONDS_MAX if self.is_dismissed and may_end else SLOT_SECONDS_MAX
-                if self._turns.has_passed(self._requested_at + seconds):
+                # Another run would repeat the functions that are running.
+                has_function = self._ledger.has(CallState.RUNNING)
+                if not has_function and self._turns.has_passed(self._requested_at + seconds):
                     self._lifecycle.interrupt(Snooze(0))
         return self._lifecycle.state is RunState.ACTIVE
 
-    def leave(self) -> None:
+    def leave(self, *, keeps_own: bool = False) -> None:
         """Gives up the slot or the request for one, and starts the idle period."""
+        self._choose_slots(keeps_own, has_left=self._lifecycle.state is RunState.IDLE)
         if self._lifecycle.state is RunState.ACTIVE or self._requested_at < math.inf:
             self._lifecycle.state = RunState.IDLE
             self.idle_since = monotonic()
             self._requested_at = math.inf
             self._release()
 
-    def leave_while_draining(self) -> None:
+    def leave_while_draining(self, *, keeps_own: bool = False) -> None:
+        self._choose_slots(keeps_own, has_left=self._drains_without_slot)
         if not self._drains_without_slot:
             self._drains_without_slot = True
             self._release()
@@ -68,6 +76,16 @@ class RunSlot:
         self.is_dismissed = True
         self._turns.schedule()
 
+    def _choose_slots(self, keeps_own: bool, *, has_left: bool) -> None:
+        if keeps_own != self._keeps_own:
+            self._keeps_own = keeps_own
+            if has_left:
+                self._release()
+
     def _release(self) -> None:
-        self._delivery.run.move_to("idle")
-        self._host.note_idle(self._hosted)
+        self._delivery.run.move_to("idle", keeps_own_slot=self._keeps_own)
+        if self._keeps_own:
+            # The worker's own concurrency bounds such runs, so none has to be evicted.
+            self._host.note_active(self._hosted)
+        else:
+            self._host.note_idle(self._hosted)

@@ -41,6 +41,8 @@ import type {
 } from '../../views/job-view.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import {
+  AWAITED_ROOM,
+  type AwaitedRoom,
   CALL_ROW,
   CHILD_COUNTS,
   CHILD_DIGESTS,
@@ -188,6 +190,10 @@ interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   readonly countsAllChildren?: true;
   /** Number of the job's `deadChildren` that are `isUnrelatedCall`. It is absent while it is 0. */
   readonly unrelatedCalls?: number | undefined;
+  /** Number of children that closed `calls` steps have not published. It is omitted while it is 0. */
+  readonly leftOutChildren?: number | undefined;
+  /** Set while the job is suspended with children that their topics have refused. */
+  readonly awaitedRoom?: AwaitedRoom | undefined;
   readonly job?: FlowJob;
   /** Set if the flow has a `StepPart.identity` row. Its dedup ID is reserved at least until this time. */
   readonly reservedUntil?: number;
@@ -288,6 +294,10 @@ export const isCallStep = ({ durable }: StepRow): boolean =>
 /** Returns whether a step has a dead child whose failure the job has not caught. A `calls` step counts as one child. */
 export const isDeadChild = (step: StepRow): boolean =>
   isCallStep(step) && step.status === 'dead' && step.durable?.phase === 'failed';
+
+/** Returns the number of children that a closed `calls` step has not published. */
+export const countLeftOut = ({ call, durable }: StepRow): number =>
+  call === undefined || durable?.closedAfter === undefined ? 0 : call.total - call.published;
 
 /** Returns whether a step has dead children that a redrive repeats, although its job has failed for another reason. */
 export const isUnrelatedCall = (step: StepRow): boolean =>
@@ -392,6 +402,8 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 13, fields: { countsAllChildren: oneOf([true]) } },
   { bit: 14, fields: { unrelatedCalls: u32Within(1, JOB_STEPS_MAX) } },
   { bit: 15, fields: { calledIn: listOf(u32Within(1, OUTPUT_TOPICS_MAX), u64From(1)) } },
+  { bit: 20, fields: { leftOutChildren: u64From(1) } },
+  { bit: 21, fields: { awaitedRoom: AWAITED_ROOM } },
   { bit: 24, fields: { searchedIn: u64From(1) } },
   { bit: 25, fields: { suspectIn: u64From(1) } },
   { bit: 26, fields: { unsearchedFrom: u32Within(1, JOB_STEPS_MAX + 1) } },
@@ -531,6 +543,7 @@ export interface DurableTask {
   readonly kind:
     | 'timer'
     | 'wake'
+    | 'room'
     | 'close'
     | 'redrive-children'
     | 'redrive-parent'
@@ -557,6 +570,7 @@ const TASK_KIND = oneOf([
   'admit',
   'cancel-children',
   'search',
+  'room',
 ]);
 const TASK = struct({ flow: u64Within(1, FLOW_NUMBER_END - 1), next: U32 });
 const NOTICE = struct({ position: STEP_POSITION, failure: maybe(TEXT), isLate: BOOLEAN });

@@ -262,7 +262,15 @@ export class Flows {
   }
 
   describe(number: number, row: FlowRow): Flow {
-    const { name, createdAt, finishedAt, completed, job, revisions } = row;
+    const {
+      name,
+      createdAt,
+      finishedAt,
+      completed,
+      job,
+      revisions,
+      leftOutChildren: leftOut,
+    } = row;
     const { forgotten } = row.phases ?? NO_PHASES;
     const [{ cancelled }, identity] = [failuresOf(row), this.identityOf(number, row)];
     return {
@@ -281,7 +289,8 @@ export class Flows {
       ...(row.hasOutput && { hasOutput: true }),
       ...(row.generation !== undefined && { generation: row.generation }),
       ...(row.home && { homeTopic: row.home.topic, formerHomes: row.home.former }),
-      ...(row.children && { children: row.children }),
+      ...(row.children && { children: { ...row.children, ...(leftOut && { leftOut }) } }),
+      ...(row.awaitedRoom && { awaitedTopics: row.awaitedRoom.needs.map(({ topic }) => topic) }),
     };
   }
 
