@@ -45,7 +45,7 @@ const PAGES: readonly Page[] = [
     file: 'deliveries.md',
     title: 'Deliveries',
     operations:
-      /^(?:receive|streamMessages|settle|ack|nack|release|reject|extend|checkLeases|progress|updateJob)$/,
+      /^(?:receive|waitForTopics|streamMessages|settle|ack|nack|release|reject|extend|checkLeases|progress|updateJob)$/,
     introduction: 'Receive messages under a lease, and report the outcome of each delivery.',
   },
   {

@@ -138,7 +138,8 @@ const SAFE: Write[] = [
 /** The requests of handlers and waits, the settlements that `settle` replaces, and the upload that `backup.test.ts` repeats. */
 const OTHER_SAFE =
   `ack nack release reject extend progress checkLeases updateJob recordSteps recordStepBatch
-  addChildren getStepChanges resumeJob appendOutput waitForMany getResults restoreBackup`.split(
+  addChildren getStepChanges resumeJob appendOutput waitForMany getResults waitForTopics
+  restoreBackup`.split(
     /\s+/,
   );
 

@@ -117,7 +117,8 @@ def start(client: Any, request: Json) -> Any:
     options = {names[name]: given[name] for name in given.keys() - durations.keys()}
     options |= {durations[name]: given[name] / 1000 for name in given.keys() & durations.keys()}
     if slots:
-        options["slots"] = shared_slots.setdefault(slots["name"], rrmq.SharedSlots(slots["limit"]))
+        pool = rrmq.SharedSlots(slots["limit"], order=slots.get("order", ()))
+        options["slots"] = shared_slots.setdefault(slots["name"], pool)
 
     async def handle_one_async(job: Any) -> object:
         return await handle_async([job])

@@ -115,9 +115,28 @@ async def test_an_async_child_runs_in_the_slot_of_its_waiting_parent(
         await asyncio.to_thread(until, lambda: sorted(results) == [2, 4, 6])
 
 
+def test_a_deleted_topic_ends_only_its_own_worker(
+    client: rrmq.Client, topic: rrmq.Topic, target: rrmq.Topic
+) -> None:
+    slots = rrmq.SharedSlots(1)
+    bodies: list[int] = []
+    ending = topic.start(print, slots=slots)
+    target.start(lambda job: bodies.append(job.body), slots=slots)
+    until(lambda: topic.stats().get("waiting") == 1)
+    topic.delete()
+    with pytest.raises(rrmq.RrmqError, match="does not exist"):
+        ending.wait()
+    target.publish(1)
+    until(lambda: bodies == [1])
+
+
 def test_invalid_options_are_refused(topic: rrmq.Topic) -> None:
     with pytest.raises(ValueError, match="positive integer"):
         rrmq.SharedSlots(0)
+    with pytest.raises(TypeError, match="list of topic names"):
+        rrmq.SharedSlots(1, order="urgent")
+    with pytest.raises(ValueError, match="twice"):
+        rrmq.SharedSlots(1, order=["a", "a"])
     with pytest.raises(TypeError, match="SharedSlots"):
         topic.start(print, slots=4)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="does not prefetch"):

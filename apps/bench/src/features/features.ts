@@ -11,8 +11,9 @@ import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import type { Pair, Setting } from './pair.ts';
 import { PROGRAM_PAIRS } from './program-pairs.ts';
 import { SDK_PAIRS } from './sdk-pairs.ts';
+import { SLOT_PAIRS } from './slot-pairs.ts';
 
-const PAIRS = { ...SDK_PAIRS, ...PROGRAM_PAIRS };
+const PAIRS = { ...SDK_PAIRS, ...SLOT_PAIRS, ...PROGRAM_PAIRS };
 const SIZES = ['small', 'large'] as const;
 
 export const FEATURES_FLAGS = {

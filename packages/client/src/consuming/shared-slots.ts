@@ -1,32 +1,61 @@
 /**
  * Shares one concurrency limit among consumers. Python has the same rules in `shared_slots.py`.
  *
- * A waiting request cannot reserve a slot, or idle topics would use them all. Without reservations,
- * a busy topic would win every slot. So a free slot is reserved for one consumer, whose request must
- * not wait for jobs. Slots that no consumer wants stay open, and all consumers may wait for jobs for
- * them. A job that then finds the slots taken is released.
+ * A consumer requests jobs only for the slots that are reserved for it, which is its *turn*. It
+ * wants slots only while it has reason to expect jobs:
+ *
+ * - `TopicWatcher` has reported them, or the last response said that more are available.
+ * - One of its jobs has ended, which can make the next one of its key available.
+ * - A rate is about to allow its next job. A rate does not make up for a late delivery, so one such
+ *   consumer at a time takes its slot early, if the next slot might be freed too late.
  */
+import { invalidCall } from '../common/error.ts';
+import { checkOptions } from '../common/option-check.ts';
 import { wholeNumber } from '../common/options.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
+import type { ApiCaller } from '../transport/api-caller.ts';
+import { TopicWatcher, type Watch } from './topic-watcher.ts';
 
 /** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
 export const CONCURRENCY_MAX = 10_000;
 
-/** A consumer that has emptied its topic gets no turn for this long, because each takes a round trip. */
-const REST_MS = 500;
-
-/** A turn ends after this long, so that a stalled request does not keep slots from other consumers. */
+/** A turn ends after this long without a response, so that a stalled request does not keep slots from other consumers. */
 const TURN_MS_MAX = 1000;
+
+/** The bounds of the pause after several turns in a row without a job. It keeps wrong reports from causing a busy loop. */
+const REST_MS_MIN = 10;
+const REST_MS_MAX = 500;
+
+/** A slot is taken at most this long before a rate allows a job. */
+const EARLY_MS_MAX = 400;
+
+/** How much longer than announced a request waits for a rate. */
+const RATE_MARGIN_MS = 100;
+
+/** How long the first jobs wait for news about the topics before theirs in `order`, whose consumers may start later. */
+const STARTUP_MS = 2000;
+
+export interface SharedSlotsOptions {
+  /**
+   * Names of topics to serve in a fixed order. A topic gets a slot only while the earlier ones have
+   * no job for it. Topics that are not listed come last, and take turns.
+   */
+  readonly order?: readonly string[] | undefined;
+}
 
 /** What the shared slots need to know about a consumer. */
 export interface Member {
+  readonly api: ApiCaller;
+  readonly terms: Watch['terms'];
   /** Returns the number of slots that its runs have. */
   countTaken(): number;
   /** Returns the number of further runs that its own concurrency allows. */
   countAllowed(): number;
   /** Returns the number of runs that only lack a slot. */
   countReady(): number;
-  /** Returns whether it could request jobs now, and has no request in flight. */
+  /** Returns the number of runs for which its requests are in flight. */
+  countRequested(): number;
+  /** Returns whether it would request jobs for a free slot. */
   canRequest(): boolean;
   /** Makes it look for work, in a later turn of the event loop. */
   wake(): void;
@@ -34,27 +63,48 @@ export interface Member {
 
 interface Pool {
   readonly limit: number;
+  readonly order: readonly string[];
   /** The share whose last turn is the longest ago comes first. */
   readonly shares: Set<Share>;
+  /** Clients can have different tokens and clusters, so each has its own watcher. */
+  readonly watchers: Map<ApiCaller, TopicWatcher>;
+  /** The topics in `order` of which nothing is known yet, during the startup. */
+  unheard: readonly string[];
 }
 
 /**
  * One concurrency limit for several consumers in a process. Pass it to each of them as the option
- * `slots`. Their topics take turns, and a batch counts as one slot.
+ * `slots`. Their topics take turns unless you set `order`, and a batch counts as one slot.
  */
 export class SharedSlots {
   /** The maximum number of handler calls that run at once. */
   readonly limit: number;
-  readonly #shares = new Set<Share>();
+  readonly #pool: Pool;
 
   /** @throws {RangeError} unless `limit` is an integer from 1 to 10,000. */
-  constructor(limit: number) {
+  constructor(limit: number, options: SharedSlotsOptions = {}) {
     this.limit = wholeNumber('The number of shared slots', limit, CONCURRENCY_MAX);
+    checkOptions('new SharedSlots()', options, { known: { order: true } });
+    const { order = [] } = options;
+    const isValid =
+      Array.isArray(order) &&
+      order.every((name, index) => typeof name === 'string' && order.indexOf(name) === index);
+    if (!isValid)
+      throw invalidCall('invalid-parameter', 'order must be an array of different topic names.');
+    const unheard = [...order];
+    this.#pool = { limit, order: unheard, unheard, shares: new Set(), watchers: new Map() };
   }
 
   /** Adds a consumer. Only the SDK calls this method. */
   join(member: Member): Share {
-    return new Share({ limit: this.limit, shares: this.#shares }, member);
+    const pool = this.#pool;
+    if (pool.shares.size === 0 && pool.unheard.length > 0)
+      setTimeout(() => {
+        pool.unheard = [];
+        const [first] = pool.shares;
+        first?.assign();
+      }, STARTUP_MS).unref();
+    return new Share(pool, member);
   }
 }
 
@@ -62,14 +112,42 @@ export class SharedSlots {
 export class Share {
   readonly #pool: Pool;
   readonly #member: Member;
+  readonly #watcher: TopicWatcher;
+  readonly #watch: { -readonly [Name in keyof Watch]: Watch[Name] };
+  /** The position of the topic in the pool's `order`. */
+  readonly #rank: number;
   #reserved = 0;
-  #restsUntilMs = 0;
+  /** The number of slots for which the topic is expected to have jobs. */
+  #wanted = 0;
+  /** When to request the job that a rate holds back. */
+  #dueMs = Infinity;
+  /** The number of consecutive responses without a job. */
+  #misses = 0;
+  /** Whether a request has lost its slots. The consumer gets no turn until that request has ended. */
+  #isLate = false;
+  /** When the taken slots were taken, and for how long the oldest one was when a slot was last freed. */
+  readonly #takenMs: number[] = [];
+  #runMs = 0;
   #turnTimer: Timer | undefined;
+  /** Ends a rest, or the wait for a rate. */
+  #waitTimer: Timer | undefined;
 
   constructor(pool: Pool, member: Member) {
+    const { api, terms } = member;
+    const rank = pool.order.indexOf(terms.topic);
     this.#pool = pool;
     this.#member = member;
+    this.#rank = rank < 0 ? pool.order.length : rank;
+    this.#watcher = pool.watchers.get(api) ?? new TopicWatcher(api);
+    this.#watch = { terms, isUrgent: true, report: (jobs) => this.#noteReport(jobs) };
+    pool.watchers.set(api, this.#watcher);
     pool.shares.add(this);
+    this.#watcher.add(this.#watch);
+  }
+
+  /** The number of slots for which the consumer may request jobs. */
+  get reserved(): number {
+    return this.#reserved;
   }
 
   /** The number of shared slots that the consumer may take now. */
@@ -77,45 +155,87 @@ export class Share {
     return this.#reserved + this.#countOpen();
   }
 
-  /** Whether slots are reserved for the consumer, so that its request must not wait for jobs. */
-  get hasTurn(): boolean {
-    return this.#reserved > 0;
-  }
-
   noteTaken(): void {
+    this.#takenMs.push(performance.now());
     this.#setReserved(Math.max(0, this.#reserved - 1));
   }
 
   noteFreed(): void {
-    // The end of a job can make the next one of its key available.
-    this.#restsUntilMs = 0;
-    this.#passOn();
+    const nowMs = performance.now();
+    this.#runMs = nowMs - (this.#takenMs.shift() ?? nowMs);
+    if (this.#dueMs === Infinity) this.#wanted++;
+    this.assign();
   }
 
-  /** Returns the reserved slots for which the consumer has no job. */
-  endTurn(isTopicEmpty: boolean): void {
-    if (isTopicEmpty) this.#restsUntilMs = performance.now() + REST_MS;
+  /** Assigns the open slots, and returns how long the consumer's next request may wait for jobs. */
+  prepareRequest(): number {
+    this.assign();
+    if (this.#dueMs === Infinity) return 0;
+    return Math.ceil(Math.max(this.#dueMs - performance.now(), 0)) + RATE_MARGIN_MS;
+  }
+
+  /** Learns that a request has ended with this many jobs, and when the topic can deliver another. */
+  noteResponse(jobs: number, nextInMs: number | undefined, roundTripMs: number): void {
+    this.#isLate = false;
+    this.#misses = jobs > 0 ? 0 : this.#misses + 1;
+    this.#wanted = nextInMs === 0 ? Infinity : 0;
+    this.#dueMs = Infinity;
+    clearTimeout(this.#waitTimer);
+    // A response shows that the turn has not stalled.
+    this.#turnTimer = void clearTimeout(this.#turnTimer);
+    this.#setReserved(this.#reserved);
+    if (nextInMs === 0) return;
+    const watch = (): void => this.#watcher.add(this.#watch);
+    if (this.#misses > 1) {
+      const restMs = Math.min(REST_MS_MIN * 2 ** (this.#misses - 2), REST_MS_MAX);
+      this.#waitTimer = setTimeout(watch, restMs).unref();
+      return;
+    }
+    watch();
+    if (nextInMs === undefined || nextInMs > TURN_MS_MAX) return;
+    const dueInMs = Math.max(nextInMs - roundTripMs, 0);
+    this.#dueMs = performance.now() + dueInMs;
+    this.#waitTimer = setTimeout(() => this.#expect(jobs), dueInMs).unref();
+  }
+
+  /** Returns the reserved slots for which the consumer has neither a job nor a request. */
+  endTurn(): void {
+    const member = this.#member;
+    this.#keepReserved(member.countReady() + member.countRequested());
+  }
+
+  /** Returns the slots of the requests in flight, because no jobs are to be expected from them soon. */
+  abandonTurn(): void {
+    this.#isLate = true;
     this.#keepReserved(this.#member.countReady());
   }
 
   leave(): void {
+    const { shares, watchers } = this.#pool;
+    clearTimeout(this.#waitTimer);
     this.#setReserved(0);
-    this.#pool.shares.delete(this);
-    this.#passOn();
+    shares.delete(this);
+    this.#watcher.delete(this.#watch);
+    if (![...shares].some((share) => share.#watcher === this.#watcher)) {
+      watchers.delete(this.#member.api);
+      this.#watcher.close();
+    }
+    this.assign();
   }
 
-  /** Reserves each open slot for the consumer that has the fewest, among those that want one. */
+  /** Reserves each open slot for the first in `order`, or else for the consumer that has the fewest. */
   assign(): void {
     const { shares } = this.#pool;
-    const nowMs = performance.now();
-    for (let open = this.#countOpen(); open > 0; open--) {
+    let open = this.#countOpen();
+    if (open <= 0) return;
+    const wanting = new Set([...shares].filter((share) => share.#wantsSlot()));
+    for (; open > 0; open--) {
       let next: Share | undefined;
-      for (const share of shares)
-        if (share.#wantsSlot(nowMs) && (next === undefined || share.#held < next.#held))
-          next = share;
+      for (const share of wanting)
+        if (!share.#wantsSlot()) wanting.delete(share);
+        else if (next === undefined || share.#precedes(next)) next = share;
       if (next === undefined) return;
-      shares.delete(next);
-      shares.add(next);
+      for (const set of [shares, wanting]) if (set.delete(next)) set.add(next);
       next.#setReserved(next.#reserved + 1);
       next.#member.wake();
     }
@@ -131,32 +251,67 @@ export class Share {
     return open;
   }
 
-  #wantsSlot(nowMs: number): boolean {
+  #precedes(other: Share): boolean {
+    return (this.#currentRank - other.#currentRank || this.#held - other.#held) < 0;
+  }
+
+  /** A job that the consumer already holds is not passed over, because no other worker can run it. */
+  get #currentRank(): number {
+    return this.#reserved < this.#member.countReady() ? 0 : this.#rank;
+  }
+
+  #wantsSlot(): boolean {
     const member = this.#member;
+    const { order, unheard } = this.#pool;
     if (this.#reserved >= member.countAllowed()) return false;
-    return (
-      this.#reserved < member.countReady() || (nowMs >= this.#restsUntilMs && member.canRequest())
-    );
+    const spare = this.#reserved - member.countReady();
+    if (spare < 0) return true;
+    if (!member.canRequest() || (this.#isLate && member.countRequested() > 0)) return false;
+    if (unheard[0] !== undefined && order.indexOf(unheard[0]) < this.#rank) return false;
+    return spare < this.#wanted || (spare === 0 && this.#needsSlotEarly());
+  }
+
+  /** Returns whether a rate allows the next job before another topic is likely to free a slot. */
+  #needsSlotEarly(): boolean {
+    const { shares, limit } = this.#pool;
+    const nowMs = performance.now();
+    if (this.#dueMs > nowMs + EARLY_MS_MAX) return false;
+    let runMs = 0;
+    for (const share of shares) {
+      if (share.#reserved > 0 && share.#wanted === 0 && share.#dueMs < Infinity) return false;
+      if (share.#wanted > 0) runMs = Math.max(runMs, share.#runMs);
+    }
+    // Twice the average time between two freed slots covers most of the gaps.
+    return this.#dueMs <= nowMs + (2 * runMs) / Math.max(limit, 2);
+  }
+
+  #noteReport(jobs: number): void {
+    const pool = this.#pool;
+    this.#watch.isUrgent = false;
+    pool.unheard = pool.unheard.filter((topic) => topic !== this.#watch.terms.topic);
+    if (jobs === 0) this.#watcher.add(this.#watch);
+    this.#wanted = Math.max(this.#wanted, jobs);
+    // The other topics of the same report get their share too.
+    this.#member.wake();
+  }
+
+  #expect(jobs: number): void {
+    this.#wanted = Math.max(this.#wanted, jobs);
+    this.assign();
   }
 
   #keepReserved(count: number): void {
-    if (this.#reserved <= count) return;
-    this.#setReserved(count);
-    this.#passOn();
-  }
-
-  #passOn(): void {
+    this.#setReserved(Math.min(this.#reserved, count));
     this.assign();
-    if (this.#countOpen() > 0) for (const share of this.#pool.shares) share.#member.wake();
   }
 
   #setReserved(count: number): void {
     this.#reserved = count;
-    if (count > 0) {
-      this.#turnTimer ??= setTimeout(() => this.#keepReserved(0), TURN_MS_MAX).unref();
-      return;
-    }
-    clearTimeout(this.#turnTimer);
-    this.#turnTimer = undefined;
+    if (count === 0) this.#turnTimer = void clearTimeout(this.#turnTimer);
+    else
+      this.#turnTimer ??= setTimeout(() => {
+        this.#isLate = true;
+        this.#keepReserved(0);
+      }, TURN_MS_MAX).unref();
   }
 }

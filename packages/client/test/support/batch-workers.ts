@@ -80,7 +80,7 @@ export type SharedOptions = Pick<
   'maxSize' | 'maxWaitMs' | 'byKey' | 'concurrency' | 'prefetch' | 'jobTimeoutMs'
 > & {
   /** The workers of a host that have the same name here share their slots. */
-  readonly slots?: { readonly name: number; readonly limit: number };
+  readonly slots?: { readonly name: number; readonly limit: number; readonly order?: string[] };
   /** Starts an ordinary handler, whose job the planner sees as a batch of one. */
   readonly isSingle?: boolean;
 };
@@ -127,7 +127,7 @@ class LocalHost implements BatchHost {
     const { slots, isSingle = false, ...others } = options;
     const all = {
       ...others,
-      slots: slots && (this.#slots[slots.name] ??= new SharedSlots(slots.limit)),
+      slots: slots && (this.#slots[slots.name] ??= new SharedSlots(slots.limit, { order: slots.order })),
       onError: () => undefined,
       onReceiveError: () => undefined,
     };

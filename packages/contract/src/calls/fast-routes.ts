@@ -17,6 +17,7 @@ export const FAST_ROUTES: readonly V1EndpointName[] = [
   'extend',
   'progress',
   'checkLeases',
+  'waitForTopics',
   'streamMessages',
   'recordSteps',
   'recordStepBatch',

@@ -46,6 +46,7 @@ const sequence: readonly (string | Step)[] = [
   'publishMessages',
   'peekMessages',
   'getMessage',
+  'waitForTopics',
   'receive',
   'extend',
   'checkLeases',

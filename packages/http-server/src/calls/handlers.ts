@@ -20,6 +20,7 @@ import type { ClusterWatch } from './cluster/cluster-watch.ts';
 import { clusterCalls } from './cluster/cluster.ts';
 import type { NodeHistory } from './cluster/node-history.ts';
 import { tokenCalls } from './cluster/tokens.ts';
+import { waitForTopics } from './consuming/ready-topics.ts';
 import { receiveMessages } from './consuming/receive.ts';
 import { settleCalls } from './consuming/settle.ts';
 import { streamMessages } from './consuming/stream.ts';
@@ -75,6 +76,7 @@ export const v1Calls = ({
   purgeTopic,
   publishMessages,
   receive: receiveMessages,
+  waitForTopics,
   streamMessages,
   ...settleCalls,
   updateJob,

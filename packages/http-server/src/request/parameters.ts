@@ -119,6 +119,9 @@ export const wantsRawBodies = prefers('bodies', 'raw');
 /** Returns whether a receive request only reports a lost response in its lane. */
 export const wantsNoLease = prefers('lease', 'none');
 
+/** Returns whether the client wants to know when the topic can deliver its next message. */
+export const wantsNextDelivery = prefers('next', 'report');
+
 /** Returns the position of a receive request in its lane. See `ReceiveLanes`. */
 export const readLane = preference('lane');
 

@@ -95,7 +95,7 @@ function v1Route<Name extends V1EndpointName>(
     row,
     api: v1Api,
     // These handlers check scopes themselves, because the topic is not in the path.
-    access: /^\/v1\/(?:schedules|flows|waits|search|count|export|bulk|dead)/.test(path)
+    access: /^\/v1\/(?:schedules|flows|waits|ready|search|count|export|bulk|dead)/.test(path)
       ? 'any-token'
       : access,
     supportsHead: method === 'GET' && typeof replies[200] !== 'string',

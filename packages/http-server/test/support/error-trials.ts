@@ -450,6 +450,15 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       },
     },
   },
+  waitForTopics: {
+    'leadership-moved': {
+      body: { topics: [{ topic: 'orders' }], waitMs: 20_000 },
+      meanwhile: async ({ group, server }) => {
+        await until(() => server.waitingReceives === 1);
+        group.follow();
+      },
+    },
+  },
   streamMessages: {
     // An open stream reports errors differently, so the stream must not open.
     'internal-error': { ...broken, ...nowhere },

@@ -75,6 +75,7 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
   purgeTopic: { body: {} },
   publishMessages: { body: { body: 1 } },
   receive: { body: { waitMs: 0 } },
+  waitForTopics: { body: { topics: [{ topic: 'orders' }], waitMs: 0 } },
   streamMessages: {},
   settle: { body: { ack: tokens } },
   ack: { body: { tokens } },

@@ -9,6 +9,8 @@ export interface FillingOptions {
   readonly timers: Pick<Ports['timers'], 'after'>;
 }
 
+export type BatchTerms = Pick<ReceiveRequest, 'topic' | 'max' | 'fillMs'>;
+
 /** Finds the batches that are due for requests with `fillMs`, and has a timer for each topic whose batches must still wait. */
 export class FillingBatches {
   readonly #options: FillingOptions;
@@ -21,7 +23,7 @@ export class FillingBatches {
   }
 
   /** Returns the batch that a request may lease now. If a batch is not due yet, `onDue` reports when to ask again. */
-  find({ topic, max, fillMs = 0 }: ReceiveRequest): BatchChoice | undefined {
+  find({ topic, max, fillMs = 0 }: BatchTerms): BatchChoice | undefined {
     const { group, queue, timers } = this.#options;
     const now = group.logTime();
     if (now === undefined) return undefined;

@@ -308,7 +308,9 @@ export class WaiterQueues {
 
 export type Later = NonNullable<Extract<Outcome<QueueResult>, { kind: 'unknown' }>['later']>;
 
-export const MOVED: ReceiveOutcome = { kind: 'moved' };
+export type ReceiveFailure = Exclude<ReceiveOutcome, { readonly kind: 'received' | 'empty' }>;
+
+export const MOVED: ReceiveFailure = { kind: 'moved' };
 
 export const waitsForever = ({ waitMs }: ReceiveRequest): boolean => waitMs === Infinity;
 

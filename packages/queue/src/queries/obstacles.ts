@@ -22,6 +22,7 @@ import type {
   RefusingSubscriber,
 } from '../views/queue-view.ts';
 import { findOldestReady } from './activity.ts';
+import { findNextDelivery } from './next-delivery.ts';
 
 /** Number of messages in a sample. Each can cost a read from the disk. */
 export const SAMPLE_SIZE = 32;
@@ -53,6 +54,7 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
       const moment = { at: Math.max(now, state.at), version: state.version };
       return inTopic(name, (topic) => deliverableIn(topic, moment) <= 0) ?? false;
     },
+    nextDeliveryAt: (name) => inTopic(name, (topic) => findNextDelivery(state, topic)),
     isKeyOfLeasePaused(name, sequence) {
       const topic = state.topics.get(name);
       const key = topic?.leases.get(sequence)?.meta.key;

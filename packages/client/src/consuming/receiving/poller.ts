@@ -40,11 +40,12 @@ const FAILURE_PAUSE_MS = 200;
 
 /** Coordinates a consumer's requests with those of other consumers. */
 export interface RequestGate {
-  /** Called before requests are sent. Returns whether they may wait for jobs. */
-  beforeRequests(): boolean;
+  /** Called before requests are sent. Returns how long they may wait for jobs. */
+  beforeRequests(): number;
   /** Called when a request has failed, or is being retried because its topic is paused. */
   onRefused(): void;
-  onEnded(wasFull: boolean): void;
+  /** Called when a request has ended. `received` is `undefined` if it has failed. */
+  onEnded(received: Received | undefined, roundTripMs: number): void;
 }
 
 export interface PollerOptions extends ReceiverOptions, DemandOptions, ConsumerLeasesOptions {
@@ -89,28 +90,37 @@ export class Poller {
     });
   }
 
-  /** Whether the next request could be sent now, and would be the only one. */
+  /** Whether the consumer would request jobs for a free slot. */
   get canRequest(): boolean {
-    const { receives, leases } = this.#parts;
-    return this.#maySend && receives.size === 0 && !leases.isBacklogged;
+    return this.#maySend && !this.#parts.leases.isBacklogged;
+  }
+
+  /** Returns the number of handler calls that the requests in flight are for. Each request counts at least once. */
+  countRequestedCalls(): number {
+    const { receives, slotsPerCall } = this.#parts;
+    let calls = 0;
+    for (const { max } of receives.keys()) calls += Math.ceil(max / slotsPerCall) || 1;
+    return calls;
   }
 
   /** Sends receive requests while the buffer has space, or a free slot has no request yet. */
   refill(): void {
     const { lifecycle, gate } = this.#options;
     const { leases, receives, demand } = this.#parts;
-    const mayWait = gate?.beforeRequests() ?? true;
+    const turnWaitMs = gate?.beforeRequests();
+    // Fetching the settings needs no shared slot.
+    const needsRoom = leases.isStarted || gate === undefined;
     while (this.#maySend) {
       const isExtra = receives.size >= demand.window.receives;
       if (isExtra && !this.#mayOverlap()) return;
       const { max, slots } = demand.count();
-      if (max < 1 || (isExtra && slots < 1)) return;
+      if ((max < 1 && needsRoom) || (isExtra && slots < 1)) return;
       const pollMs = this.#choosePollMs();
       // The start of the batch that is due causes the next refill.
       if (pollMs <= 0) return;
-      const settlements = leases.settler.take();
       // A long poll would delay the results of the settlements.
-      const isLongPoll = mayWait && settlements === undefined && this.#wasEmpty;
+      const settlements = turnWaitMs ? undefined : leases.settler.take();
+      const waitMs = turnWaitMs ?? (settlements === undefined && this.#wasEmpty ? pollMs : 0);
       const receive = {
         pollId: randomUUID(),
         max,
@@ -118,10 +128,10 @@ export class Poller {
         firstSlots: slots,
         settlements,
         startedMs: performance.now(),
-        waitMs: isLongPoll ? pollMs : 0,
-        isWaiting: isLongPoll,
+        waitMs: Math.min(waitMs, pollMs),
+        isWaiting: waitMs > 0,
         // On a busy topic, a held request would return the first job alone, and smaller batches cost more than a request.
-        mayHold: mayWait && !demand.isLimited && !isExtra && (settlements?.size ?? 0) <= 1,
+        mayHold: !gate && !demand.isLimited && !isExtra && (settlements?.size ?? 0) <= 1,
         signal: demand.isLimited ? lifecycle.untilAborted : lifecycle.whileRunning,
       };
       receives.set(receive, this.#receive(receive));
@@ -191,15 +201,17 @@ export class Poller {
     const { gate, freeSlots } = this.#options;
     const { leases, buffer, batching, receives, demand } = this.#parts;
     const { isStarted } = leases;
+    let received: Received | undefined;
     try {
       // The topic's settings can change the size of the first request, so the next refill sends that request.
-      await (isStarted ? this.#fetch(receive) : this.#start());
+      if (isStarted) received = await this.#fetch(receive);
+      else await this.#start();
     } catch (error) {
       gate?.onRefused();
       await this.#recover(receive, error);
     }
-    if (isStarted) gate?.onEnded(demand.window.wasFull);
     receives.delete(receive);
+    if (isStarted) gate?.onEnded(received, demand.size.roundTripMs);
     // The cluster then works while the handler does. Unlike overlapping requests, this keeps the order.
     if (batching.requestsAhead === true && demand.window.wasFull && buffer.size >= freeSlots())
       this.refill();
@@ -239,7 +251,7 @@ export class Poller {
     return leases.start(settings.leaseMs, settings.leaseMs);
   }
 
-  async #fetch(receive: Receive): Promise<void> {
+  async #fetch(receive: Receive): Promise<Received> {
     const { leases, buffer, demand } = this.#parts;
     const leaseMs = this.#isLeaseReported ? this.#options.leaseMs : leases.extender.leaseMs;
     const received = await this.receiver.receive(receive, leaseMs);
@@ -262,6 +274,7 @@ export class Poller {
     this.#wasEmpty = messages.length === 0;
     this.#parts.keep(receive, received, leaseMs);
     demand.noteResponse(receive, received);
+    return received;
   }
 
   async #refreshSettings(): Promise<void> {

@@ -34,6 +34,8 @@ export interface ReceiverOptions {
   readonly lifecycle: Lifecycle;
   readonly jobTimeoutMs?: number | undefined;
   readonly batch?: BatchLimits | undefined;
+  /** Set if the consumer shares its slots. */
+  readonly gate?: object | undefined;
   /** Called once per outage. */
   readonly onReceiveError: (error: RrmqError) => void;
 }
@@ -166,7 +168,7 @@ export class Receiver {
 
   async receive(receive: Receive, leaseMs: number | undefined): Promise<Received> {
     const { pollId, max, slots, waitMs, signal } = receive;
-    const { topic, api, lifecycle, jobTimeoutMs, batch } = this.#options;
+    const { topic, api, lifecycle, jobTimeoutMs, batch, gate } = this.#options;
     const byKey = batch?.byKey === true ? { byKey: true, fillMs: batch.maxWaitMs } : undefined;
     const timeout = jobTimeoutMs ? `, job-timeout=${jobTimeoutMs}` : '';
     let [sentMs, answeredMs, respondedMs, carried] = [0, 0, Infinity, 0];
@@ -188,7 +190,7 @@ export class Receiver {
       name: 'receive',
       topic,
       headers: {
-        [headers.prefer]: `${PREFERENCES}, slots=${slots}, poll=${pollId}${timeout}`,
+        [headers.prefer]: `${PREFERENCES}, slots=${slots}, poll=${pollId}${timeout}${gate ? ', next=report' : ''}`,
         ...ACCEPT_BYTES,
       },
       encode: () => {

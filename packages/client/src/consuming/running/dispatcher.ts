@@ -5,6 +5,7 @@
 import { RrmqError } from '../../common/error.ts';
 import { coalesce } from '../../platform/delay.ts';
 import type { DurableOptions } from '../../steps/execution-host.ts';
+import type { ApiCaller } from '../../transport/api-caller.ts';
 import { EmbeddedClock, REAL_CLOCK } from '../clock.ts';
 import type { Delivery } from '../jobs/delivery.ts';
 import type { HandlerContext } from '../jobs/handler-context.ts';
@@ -26,6 +27,8 @@ import { Slots } from './slots.ts';
 const TIME_SLICE_MS = 10;
 
 export interface DispatchOptions<Body> {
+  readonly api: ApiCaller;
+  readonly topic: string;
   readonly work: Work<Body>;
   /** Maximum number of concurrent handler calls. */
   readonly concurrency: number;
@@ -73,6 +76,12 @@ export class Dispatcher<Body> {
     const slots = new Slots(options.concurrency, () => this.dispatch());
     if (options.slots !== undefined)
       slots.join(options.slots, {
+        api: options.api,
+        terms: {
+          topic: options.topic,
+          ...(batch?.byKey === true && { max: batch.maxSize, fillMs: batch.maxWaitMs }),
+        },
+        countRequested: () => this.#prefetcher.poller.countRequestedCalls(),
         countReady: () => this.#durable.queued + this.#prefetcher.countReadyCalls(),
         canRequest: () => this.#prefetcher.poller.canRequest,
         wake: this.#dispatchSoon,
@@ -83,7 +92,7 @@ export class Dispatcher<Body> {
       clock,
       prepare,
       onChange: () => this.dispatch(),
-      freeSlots: () => slots.free * jobsPerSlot,
+      freeSlots: () => slots.offered * jobsPerSlot,
       gate: slots.gate,
       batch: batch && {
         ...batch,
@@ -122,6 +131,8 @@ export class Dispatcher<Body> {
       jobTimeoutMs,
       onError,
     };
+    // The consumer starts even if others have all shared slots.
+    if (slots.gate) prefetcher.poller.scheduleRefill();
     this.#leaveEmbeddedQueue = embeddedClock && this.#joinEmbeddedQueue(urls, embeddedClock);
   }
 
@@ -147,7 +158,7 @@ export class Dispatcher<Body> {
   /** Releases the prefetched jobs of a paused consumer. Resolves when its requests have ended. */
   flush(): Promise<void> {
     const flushed = this.#prefetcher.flush();
-    this.#slots.share?.endTurn(false);
+    this.#slots.share?.endTurn();
     return flushed;
   }
 
@@ -173,7 +184,7 @@ export class Dispatcher<Body> {
     for (const { records } of this.#active.all) records[0].execution?.wake();
     this.#durable.wakeAll();
     await this.#prefetcher.closed;
-    this.#slots.share?.endTurn(false);
+    this.#slots.share?.endTurn();
     await this.#active.waitForAll();
     await this.#durable.suspended.close();
     // A suspended handler can react to the abort of its signal by taking its job back.

@@ -23,6 +23,11 @@ export class Slots {
     return this.share === undefined ? allowed : Math.min(allowed, this.share.available);
   }
 
+  /** The number of free slots for which the consumer may request jobs. */
+  get offered(): number {
+    return Math.min(this.limit - this.#taken, this.share?.reserved ?? Infinity);
+  }
+
   join(shared: SharedSlots, demand: Omit<Member, 'countTaken' | 'countAllowed'>): void {
     const share = shared.join({
       ...demand,
@@ -31,15 +36,13 @@ export class Slots {
     });
     this.share = share;
     this.gate = {
-      beforeRequests: () => {
-        share.assign();
-        return !share.hasTurn;
-      },
-      onRefused: () => share.endTurn(true),
-      onEnded: (wasFull) => {
+      beforeRequests: () => share.prepareRequest(),
+      onRefused: () => share.abandonTurn(),
+      onEnded: (received, roundTripMs) => {
+        share.noteResponse(received?.messages.length ?? 0, received?.nextInMs, roundTripMs);
         // The new jobs start first, so that the consumer keeps no slot for a batch that must still wait.
         this.#onFree();
-        share.endTurn(!wasFull);
+        share.endTurn();
       },
     };
   }

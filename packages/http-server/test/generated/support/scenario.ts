@@ -71,6 +71,7 @@ export const EXCLUDED: Readonly<Record<string, string>> = {
   watchFlow: WAITING,
   waitForMany: WAITING,
   getResults: WAITING,
+  waitForTopics: 'It only waits, and does not write to the log.',
   streamMessages: 'Its response never ends, and it writes the same command as `receive`.',
   saveBackup: 'The scripted group has no backups. Scenarios install snapshots instead.',
   restoreBackup: 'The scripted group does not apply restores. Scenarios install snapshots instead.',

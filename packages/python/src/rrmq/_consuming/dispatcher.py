@@ -85,7 +85,7 @@ class Dispatcher:
             if slots.share:
                 slots.share.end_late_turn(now)
                 if parts.is_paused or parts.is_stopping:
-                    slots.share.end_turn(is_topic_empty=False)
+                    slots.share.end_turn()
             if parts.is_stopping and not parts.buffer.is_draining:
                 slots.available.notify_all()
             for run in (*slots.running, *slots.idle) if parts.is_stopping else ():

@@ -36,7 +36,7 @@ class PrefetchBuffer:
 
     def count_wanted(self, requested: int = 0, *, may_prefetch: bool) -> int:
         """Returns how many jobs the worker should receive now, besides those that it has `requested`."""
-        free = self._slots.count_free()
+        free = self._slots.count_offered()
         size = free
         fixed = self._controls.prefetch
         if may_prefetch and not self._slots.is_closed:

@@ -67,6 +67,9 @@ class _Poll:
     # When the worker last read from the node, and the longest time without that, in seconds.
     read_at: float = field(default_factory=monotonic)
     longest_silence: float = 0
+    # The number of jobs in the response, and the seconds until the topic can deliver another.
+    received: int = 0
+    next_in: float = math.inf
 
     @property
     def may_wait(self) -> bool:
@@ -127,8 +130,12 @@ class Receiver:
 
     @property
     def can_request(self) -> bool:
-        """Whether the next request could be sent now, and would be the only one."""
-        return not (self._polls or self._settler.releasing) and self._accepts_jobs()
+        """Whether the worker would request jobs for a free slot."""
+        return not self._settler.releasing and self._accepts_jobs()
+
+    def count_requested_calls(self, jobs_per_call: int) -> int:
+        """Returns the number of handler calls that the requests in flight are for. Any thread may call it."""
+        return sum(math.ceil(each.wanted / jobs_per_call) or 1 for each in list(self._polls))
 
     async def run(self) -> None:
         """Returns when a stopping worker has no request left, or raises a permanent error."""
@@ -151,7 +158,9 @@ class Receiver:
         if self._settler.releasing or not self._accepts_jobs() or (self._polls and not self._may_overlap()):
             return
         wanted, slots = self._count_wanted()
-        if not (slots if self._polls else wanted):
+        # Fetching the settings needs no shared slot.
+        is_starting = share and not self._polls and self._leases.seconds == math.inf
+        if not (is_starting or (slots if self._polls else wanted)):
             return
         longest = wait
         if self.is_limited:
@@ -160,12 +169,16 @@ class Receiver:
                 longest = min(wait, self._buffer.count_seconds_left())
             if longest <= 0:
                 return
-        has_turn = share is not None and share.has_turn
+        if share:
+            # Only a request for a job that a rate is about to allow may wait, because it keeps its slot.
+            longest = min(longest, share.count_wait_seconds())
         # The first request does not wait, because its response shows whether a request can be canceled.
-        may_wait = self._has_response and not has_turn and self._find_waiting() is None
-        may_hold = may_wait and wait >= HOLD_SECONDS and not self.is_limited
+        may_wait = self._has_response and longest > 0 and self._find_waiting() is None
+        may_hold = may_wait and wait >= HOLD_SECONDS and not (self.is_limited or share)
         may_overlap = self._count_polls_max() > 1
-        may_carry = self._gets_interims if may_hold else may_overlap or has_turn
+        may_carry = self._gets_interims if may_hold else may_overlap
+        if share:
+            may_carry = not may_wait
         acks = self._settler.lend(may_overlap=may_overlap) if may_carry else []
         # A long poll would delay the results of the acks, but a held request reports them at once.
         poll = _Poll(wanted, slots, acks, longest if may_wait and not acks else 0, may_hold)
@@ -230,6 +243,7 @@ class Receiver:
             return wanted, min(slots, wanted)
 
     async def _run(self, poll: _Poll, wait: float) -> None:
+        needs_settings = self._leases.seconds == math.inf
         try:
             await self._outlast_outage(poll, wait)
         except Exception as error:
@@ -237,6 +251,9 @@ class Receiver:
         finally:
             self._return_acks(poll, None)
             del self._polls[poll]
+            # A request that has only fetched the settings says nothing about the jobs.
+            if not needs_settings or self._leases.seconds == math.inf:
+                self._end_turn(poll)
             # The next request starts before the settler wakes, so that it can carry the queued acks.
             self.refill(wait)
             self._parts.ticker.changed.set()
@@ -248,7 +265,9 @@ class Receiver:
             self._is_outage_logged = False
         except RrmqError as error:
             self._was_full = False
-            self._end_turn(is_topic_empty=True)
+            if share := self._slots.share:
+                with share.lock:
+                    share.abandon_turn()
             self.is_topic_paused = error.code == "paused"
             # An ack may be the cause. If the request itself is at fault, the next one fails too.
             if self._return_acks(poll, None):
@@ -265,7 +284,10 @@ class Receiver:
     async def _receive(self, poll: _Poll, wait: float) -> None:
         size = self._slots.prefetch_size
         needs_settings = self._leases.seconds == math.inf
-        await self._leases.refresh()
+        # With shared slots, the last response can be old, but the next one will have the lease too.
+        expects_lease = self._slots.share and (self._is_lease_reported or not self._has_response)
+        if needs_settings or not expects_lease:
+            await self._leases.refresh()
         if needs_settings:
             # The worker's room may have changed in the meantime, so the next request asks for the jobs.
             return size.note_round_trip(monotonic() - poll.started_at)
@@ -296,6 +318,8 @@ class Receiver:
 
         try:
             preferences = f"return=minimal, bodies=raw, fetch=ahead, slots={slots}, poll={poll.id}"
+            if self._slots.share:
+                preferences += ", next=report"
             if self._leases.timeout_preference:
                 preferences += f", {self._leases.timeout_preference}"
             sending = self._send(body, preferences, wait, on_interim if poll.may_hold else None)
@@ -305,8 +329,7 @@ class Receiver:
         except _Unwanted:
             # The next request of the lane makes the node release any jobs that were on their way.
             deliveries, _ = await self._send(encode({"waitMs": 0}), "lease=none, fetch=ahead", wait, None)
-            self._deliver(poll, deliveries)
-            return self._end_turn(is_topic_empty=not deliveries)
+            return self._deliver(poll, deliveries)
         self._return_acks(poll, expand_results(reply))
         self._was_full = len(deliveries) >= wanted
         with self._slots.lock:
@@ -314,19 +337,21 @@ class Receiver:
         self.is_limited = reply.get("limited", False)
         self._is_quiet = len(deliveries) < min(poll.wanted, poll.slots + 1)
         self._deliver(poll, deliveries)
-        self._end_turn(is_topic_empty=not self._was_full)
+        poll.next_in = reply.get("nextInMs", math.inf) / 1000
         self._has_response = True
         self._is_lease_reported = "leaseMs" in reply
         if self._is_lease_reported:
             self._leases.follow_topic(reply["leaseMs"])
 
-    def _end_turn(self, *, is_topic_empty: bool) -> None:
+    def _end_turn(self, poll: _Poll) -> None:
         if share := self._slots.share:
             with share.lock:
-                share.end_turn(is_topic_empty=is_topic_empty)
+                share.note_response(poll.received, poll.next_in, self._slots.prefetch_size.round_trip)
+                share.end_turn()
 
     def _deliver(self, poll: _Poll, deliveries: list[Delivery]) -> None:
         poll.note_read()
+        poll.received = len(deliveries)
         if poll.longest_silence > min(HOLD_SECONDS + WAITING_SECONDS_MAX, self._leases.seconds):
             # The response may have gone unread while a handler held the GIL, so the leases may have ended.
             for each in deliveries:

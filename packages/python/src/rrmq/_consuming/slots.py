@@ -63,6 +63,10 @@ class Slots(Generic[R]):
         free = self._controls.concurrency - self._controls.reserved_slots - len(self.running)
         return max(min(free, self.share.count_available()) if self.share else free, 0)
 
+    def count_offered(self) -> int:
+        """Returns for how many new runs the worker may request jobs."""
+        return min(self.count_free(), self.share.reserved) if self.share else self.count_free()
+
     def count_allowed(self) -> int:
         """Returns how many runs could start or continue if there were enough shared slots."""
         unused = self._controls.concurrency - len(self.running)

@@ -312,11 +312,17 @@ async function checkLease(actor: Actor): Promise<void> {
   await actor.call('checkLeases', { params: { topic }, body: { tokens: [token] } });
 }
 
+async function waitForTopics(actor: Actor): Promise<void> {
+  const topics = [...new Set(actor.era.held.map(({ topic }) => topic))].map((topic) => ({ topic }));
+  if (topics.length > 0) await actor.call('waitForTopics', { body: { topics, waitMs: 200 } });
+}
+
 export const CONSUMING: readonly Action[] = [
   { weight: 60, run: work },
   { weight: 3, run: ackRange },
   { weight: 15, run: settleLate },
   { weight: 4, run: checkLease },
+  { weight: 4, run: waitForTopics },
   { weight: 4, run: stream },
   { weight: 1, run: settleLargeJobs },
 ];

@@ -84,7 +84,7 @@ class BatchCollector(PrefetchBuffer):
         """Prefetches only whole batches, because a remainder would start as a small one."""
         if self._slots.is_closed or self._bytes >= BATCH_BYTES_MAX:
             return 0
-        free = self._slots.count_free()
+        free = self._slots.count_offered()
         reserved = len(self._jobs) + requested
         if self._has_lone_jobs:
             # A whole batch of them would wait for one call after another, while other workers are idle.

@@ -24,7 +24,7 @@ class KeyBatches(BatchCollector):
     def count_wanted(self, requested: int = 0, *, may_prefetch: bool) -> int:
         size = self._limits.max_size
         reserved = len({each.origin for each in self._jobs}) + requested // size
-        return size if self._slots.count_free() > reserved else 0
+        return size if self._slots.count_offered() > reserved else 0
 
     def count_seconds_left(self) -> float:
         return math.inf
