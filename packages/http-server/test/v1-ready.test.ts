@@ -39,7 +39,9 @@ describe('waiting for a message in several topics', () => {
   const untilRefill =
     (options: object): Hold =>
     async (t) => {
-      await (await leaseOneOfTwo(t, options))();
+      await (
+        await leaseOneOfTwo(t, options)
+      )();
       return () => t.advance(500);
     };
 
@@ -136,6 +138,7 @@ describe('a receive request with next=report', () => {
     ['is available', {}, {}, 0],
     ['waits for the rate', { rate: RATE }, {}, 500],
     ["waits for its key's rate", { keys: { rate: RATE } }, { key: 'k' }, 500],
+    ['waits for its key and the rate', { rate: RATE }, { key: 'k' }, 500],
     ['waits for its key', {}, { key: 'k' }, undefined],
     ['waits for the concurrency limit', { concurrency: 1 }, {}, undefined],
   ])('learns whether the next message %s', async (_, settings, options, nextInMs) => {

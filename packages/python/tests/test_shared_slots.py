@@ -116,14 +116,14 @@ async def test_an_async_child_runs_in_the_slot_of_its_waiting_parent(
 
 
 def test_a_deleted_topic_ends_only_its_own_worker(
-    client: rrmq.Client, topic: rrmq.Topic, target: rrmq.Topic
+    cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic
 ) -> None:
     slots = rrmq.SharedSlots(1)
     bodies: list[int] = []
     ending = topic.start(print, slots=slots)
     target.start(lambda job: bodies.append(job.body), slots=slots)
-    until(lambda: topic.stats().get("waiting") == 1)
-    topic.delete()
+    until(lambda: cluster.api("GET", f"topics/{topic.name}?consistency=leader")["stats"]["waiting"] > 0)
+    cluster.api("DELETE", f"topics/{topic.name}")
     with pytest.raises(rrmq.RrmqError, match="does not exist"):
         ending.wait()
     target.publish(1)

@@ -1,5 +1,14 @@
 /** Which topics get a turn for shared slots, in JavaScript, and in Python with threads and asyncio. */
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  jest,
+} from '@jest/globals';
 import { type RrmqClient, SharedSlots, type TopicSettings, connect } from '@rrmq/client';
 import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
 import { type Exchange, TestProxy } from '@rrmq/test-support/test-proxy';
@@ -75,7 +84,8 @@ const isWatchedTogether = (topics: readonly string[]) =>
   until('one request waits for all topics', () =>
     seen.some(
       ({ body }) =>
-        body.waitMs !== 0 && topics.every((name) => body.topics?.some(({ topic }) => topic === name)),
+        body.waitMs !== 0 &&
+        topics.every((name) => body.topics?.some(({ topic }) => topic === name)),
     ),
   );
 
@@ -119,7 +129,10 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
 
   it('gives no turn to a topic that can deliver nothing, and waits for all of them in one request', async () => {
     const [paused, filling] = [await createTopic(1), await createTopic(1, {}, 'k')];
-    const [limited, keyed] = [await createTopic(2, { concurrency: 1 }), await createTopic(2, {}, 'k')];
+    const [limited, keyed] = [
+      await createTopic(2, { concurrency: 1 }),
+      await createTopic(2, {}, 'k'),
+    ];
     const slow = await createTopic(2, { rate: { limit: 1, periodMs: 3_600_000 } });
     const [empty, busy] = [await createTopic(0), await createTopic(20)];
     await client.topics.pause(paused);
@@ -157,7 +170,11 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
   });
 
   it('serves the topics in the given order, whichever consumer starts first', async () => {
-    const [first, second, last] = [await createTopic(8), await createTopic(8), await createTopic(8)];
+    const [first, second, last] = [
+      await createTopic(8),
+      await createTopic(8),
+      await createTopic(8),
+    ];
     const pool = { limit: 1, order: [first, await createTopic(0), second] };
     for (const topic of [last, ...pool.order.toReversed()]) await start(topic, pool);
     await waitForCalls(24);
@@ -170,7 +187,10 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
     for (const topic of pool.order) await start(topic, pool, { workMs: 20 });
     await waitForCalls(1);
     await client.topic(first).publishMany([1, 2, 3, 4].map((body) => ({ body, key: 'k' })));
-    await until('all of them have run', () => started.filter((each) => each === first).length === 4);
+    await until(
+      'all of them have run',
+      () => started.filter((each) => each === first).length === 4,
+    );
     expect(started.lastIndexOf(first) - started.indexOf(first)).toBe(3);
   });
 
@@ -200,7 +220,11 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
 
 describe('shared slots', () => {
   it('end only the consumer of a deleted topic, and serve several clients', async () => {
-    const [deleted, kept, other] = [await createTopic(0), await createTopic(0), await createTopic(0)];
+    const [deleted, kept, other] = [
+      await createTopic(0),
+      await createTopic(0),
+      await createTopic(0),
+    ];
     const slots = new SharedSlots(1);
     const ending = proxied.topic(deleted).consume(() => undefined, { slots });
     const done: string[] = [];

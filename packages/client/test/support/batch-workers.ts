@@ -127,7 +127,8 @@ class LocalHost implements BatchHost {
     const { slots, isSingle = false, ...others } = options;
     const all = {
       ...others,
-      slots: slots && (this.#slots[slots.name] ??= new SharedSlots(slots.limit, { order: slots.order })),
+      slots:
+        slots && (this.#slots[slots.name] ??= new SharedSlots(slots.limit, { order: slots.order })),
       onError: () => undefined,
       onReceiveError: () => undefined,
     };

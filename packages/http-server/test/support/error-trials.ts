@@ -451,6 +451,21 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   waitForTopics: {
+    'internal-error': {
+      prepare: ({ group }) => {
+        group.machine.available = () => {
+          throw new Error('as the test wants it');
+        };
+      },
+    },
+    'shutting-down': {
+      body: { topics: [{ topic: 'orders' }], waitMs: 20_000 },
+      meanwhile: async ({ server }) => {
+        await until(() => server.waitingReceives === 1);
+        await server.stop();
+      },
+    },
+    'not-committed-in-time': { prepare: followFaithless, headers: { 'RRMQ-Forward': 'always' } },
     'leadership-moved': {
       body: { topics: [{ topic: 'orders' }], waitMs: 20_000 },
       meanwhile: async ({ group, server }) => {

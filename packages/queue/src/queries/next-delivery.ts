@@ -12,13 +12,12 @@ export function findNextDelivery(state: QueueState, topic: Topic): number | unde
   if (availableIn(topic, state) > 0) return state.at;
   const { settings, limiting, paused, ready } = topic;
   const { rate } = settings;
-  if (paused.receiving) return undefined;
-  const keyAt =
-    ready.available(deliverablePerKey(topic)) > 0 ? state.at : findKeyRefill(state, topic);
-  if (keyAt === undefined) return undefined;
+  if (paused.receiving || ready.count === 0) return undefined;
+  const hasFreeKey = ready.available(deliverablePerKey(topic)) > 0;
+  const keyAt = (hasFreeKey ? undefined : findKeyRefill(state, topic)) ?? state.at;
   const topicAt = rate ? allowsAt(drained(limiting?.bucket, rate, state.at), rate) : state.at;
   const at = Math.max(keyAt, topicAt);
-  // If the rates allow a message already, a concurrency limit holds it back.
+  // If the rates allow a message already, its key or a concurrency limit holds it back.
   return at > state.at ? at : undefined;
 }
 
