@@ -54,8 +54,9 @@ describe('a token with the read scope', () => {
     // The sample for `finalizeUpgrade` has a cluster version without the scope.
     const sample = name === 'finalizeUpgrade' ? undefined : sampleRequests[name];
     const { status } = await attempt(name, sample ?? {}, { prepare, headers });
-    // A request for all topics skips those that the token cannot change.
-    expect([status, written]).toEqual([name === 'changeAllTopics' ? 200 : 403, []]);
+    // A request for all topics skips those that the token cannot change, and a wait reports them.
+    const isAllowed = name === 'changeAllTopics' || name === 'waitForTopics';
+    expect([status, written]).toEqual([isAllowed ? 200 : 403, []]);
   });
 
   it.each(READS)('sees only its own topic, and no lease token, in %s', async (path) => {

@@ -91,7 +91,7 @@ export class SharedSlots {
       order.every((name, index) => typeof name === 'string' && order.indexOf(name) === index);
     if (!isValid)
       throw invalidCall('invalid-parameter', 'order must be an array of different topic names.');
-    const unheard = [...order];
+    const unheard = Array.from<string>(order);
     this.#pool = { limit, order: unheard, unheard, shares: new Set(), watchers: new Map() };
   }
 
@@ -181,9 +181,10 @@ export class Share {
     this.#wanted = nextInMs === 0 ? Infinity : 0;
     this.#dueMs = Infinity;
     clearTimeout(this.#waitTimer);
-    // A response shows that the turn has not stalled.
-    this.#turnTimer = void clearTimeout(this.#turnTimer);
-    this.#setReserved(this.#reserved);
+    // A response restarts the time limit of the turn.
+    const reserved = this.#reserved;
+    this.#setReserved(0);
+    this.#setReserved(reserved);
     if (nextInMs === 0) return;
     const watch = (): void => this.#watcher.add(this.#watch);
     if (this.#misses > 1) {
@@ -307,8 +308,10 @@ export class Share {
 
   #setReserved(count: number): void {
     this.#reserved = count;
-    if (count === 0) this.#turnTimer = void clearTimeout(this.#turnTimer);
-    else
+    if (count === 0) {
+      clearTimeout(this.#turnTimer);
+      this.#turnTimer = undefined;
+    } else
       this.#turnTimer ??= setTimeout(() => {
         this.#isLate = true;
         this.#keepReserved(0);

@@ -15,7 +15,13 @@ export function waitForTopics(call: Call, input: Input<'waitForTopics'>): MaybeR
   const allowed = topics
     .map(({ topic, max = 1, fillMs = 0 }, index) => ({ topic, max, fillMs, index }))
     .filter(({ topic }) => call.grant.may('receive', topic));
-  for (const { topic } of allowed) workers.opened(call, topic);
+  if (call.isDone) return undefined;
+  // One listener serves all topics, because Node.js warns of a leak if a response has many.
+  const endings: (() => void)[] = [];
+  const { request } = call;
+  const worker = { request, isDone: false, onDone: (end: () => void) => void endings.push(end) };
+  for (const { topic } of allowed) workers.opened(worker, topic);
+  call.onDone(() => endings.forEach((end) => end()));
   call.clearDeadline();
   const limitMs = forbidden.length > 0 ? 0 : Math.min(waitMs, input.timeoutMs);
   const cancelWait = receives.watch(allowed, limitMs, (outcome) => {
@@ -27,7 +33,7 @@ export function waitForTopics(call: Call, input: Input<'waitForTopics'>): MaybeR
     const ready = [...forbidden, ...found].toSorted((a, b) => a.index - b.index);
     return call.respond(call.recheckAccess() ?? jsonReply(200, { ready }));
   });
-  const unwatch = openCalls.add(call.request, (why) => call.respond(why));
+  const unwatch = openCalls.add(request, (why) => call.respond(why));
   call.onDone(() => {
     unwatch();
     cancelWait();
