@@ -5,7 +5,7 @@
  * wants slots only while it has reason to expect jobs:
  *
  * - `TopicWatcher` has reported them, or the last response said that more are available.
- * - One of its jobs has ended, which can make the next one of its key available.
+ * - One of its jobs has ended, and may have held the next one back through a key or a limit.
  * - A rate is about to allow its next job. A rate does not make up for a late delivery, so one such
  *   consumer at a time takes its slot early, if the next slot might be freed too late.
  */
@@ -110,6 +110,8 @@ export class SharedSlots {
 
 /** One consumer's part in the shared slots. */
 export class Share {
+  /** Whether the topic has had a key or a limit, so that a running job can hold another back. */
+  mayBlock = false;
   readonly #pool: Pool;
   readonly #member: Member;
   readonly #watcher: TopicWatcher;
@@ -163,7 +165,7 @@ export class Share {
   noteFreed(): void {
     const nowMs = performance.now();
     this.#runMs = nowMs - (this.#takenMs.shift() ?? nowMs);
-    if (this.#dueMs === Infinity) this.#wanted++;
+    if (this.mayBlock && this.#dueMs === Infinity) this.#wanted++;
     this.assign();
   }
 

@@ -39,7 +39,10 @@ export class Slots {
       beforeRequests: () => share.prepareRequest(),
       onRefused: () => share.abandonTurn(),
       onEnded: (received, roundTripMs) => {
-        share.noteResponse(received?.messages.length ?? 0, received?.nextInMs, roundTripMs);
+        const messages = received?.messages ?? [];
+        share.mayBlock ||=
+          received?.limited === true || messages.some(({ key }) => key !== undefined);
+        share.noteResponse(messages.length, received?.nextInMs, roundTripMs);
         // The new jobs start first, so that the consumer keeps no slot for a batch that must still wait.
         this.#onFree();
         share.endTurn();

@@ -352,6 +352,8 @@ class Receiver:
     def _deliver(self, poll: _Poll, deliveries: list[Delivery]) -> None:
         poll.note_read()
         poll.received = len(deliveries)
+        if (share := self._slots.share) and not share.may_block:
+            share.may_block = self.is_limited or any("key" in each.fields for each in deliveries)
         if poll.longest_silence > min(HOLD_SECONDS + WAITING_SECONDS_MAX, self._leases.seconds):
             # The response may have gone unread while a handler held the GIL, so the leases may have ended.
             for each in deliveries:

@@ -4,7 +4,7 @@ A worker requests jobs only for the slots that are reserved for it, which is its
 while it has reason to expect jobs:
 
 - `TopicWatcher` has reported them, or the last response said that more are available.
-- One of its jobs has ended, which can make the next one of its key available.
+- One of its jobs has ended, and may have held the next one back through a key or a limit.
 - A rate is about to allow its next job. A rate does not make up for a late delivery, so one such worker at a
   time takes its slot early, if the next slot might be freed too late.
 """
@@ -105,6 +105,8 @@ class Share:
         self.lock = pool._lock
         # The number of slots for which the worker may request jobs.
         self.reserved = 0
+        # Whether the topic has had a key or a limit, so that a running job can hold another back.
+        self.may_block = False
         self._pool = pool
         self._member = member
         self._rank = pool._ranks.get(member.topic, len(pool._ranks))
@@ -162,7 +164,7 @@ class Share:
 
     def note_freed(self) -> None:
         self._run_seconds = monotonic() - self._taken_at.popleft() if self._taken_at else 0
-        if self._due_at == math.inf:
+        if self.may_block and self._due_at == math.inf:
             self._wanted += 1
         self.assign()
 
