@@ -25,6 +25,11 @@ export class Slots {
     return this.share === undefined ? allowed : Math.min(allowed, this.share.available);
   }
 
+  /** The number of free slots for which the consumer may request jobs. */
+  get offered(): number {
+    return Math.min(this.limit - this.#taken, this.share?.reserved ?? Infinity);
+  }
+
   join(shared: SharedSlots, demand: Omit<Member, 'countTaken' | 'countAllowed'>): void {
     const share = shared.join({
       ...demand,
@@ -33,15 +38,16 @@ export class Slots {
     });
     this.share = share;
     this.gate = {
-      beforeRequests: () => {
-        share.assign();
-        return !share.hasTurn;
-      },
-      onRefused: () => share.endTurn(true),
-      onEnded: (wasFull) => {
+      beforeRequests: () => share.prepareRequest(),
+      onRefused: () => share.abandonTurn(),
+      onEnded: (received, roundTripMs) => {
+        const messages = received?.messages ?? [];
+        share.mayBlock ||=
+          received?.limited === true || messages.some(({ key }) => key !== undefined);
+        share.noteResponse(messages.length, received?.nextInMs, roundTripMs);
         // The new jobs start first, so that the consumer keeps no slot for a batch that must still wait.
         this.#onFree();
-        share.endTurn(!wasFull);
+        share.endTurn();
       },
     };
   }

@@ -38,6 +38,14 @@ def _parse_seconds(text: str) -> float:
     return float(text)
 
 
+def _parse_order(text: str) -> list[str]:
+    queues = text.split(",")
+    if not all(queues) or len(set(queues)) < len(queues):
+        text = f"expected different queues, such as urgent,default, but got {text!r}"
+        raise argparse.ArgumentTypeError(text)
+    return queues
+
+
 class _SetConcurrency(argparse.Action):
     """Stores the concurrency of all queues, or adds that of one queue."""
 
@@ -78,6 +86,11 @@ def add_arguments(parser: argparse.ArgumentParser, *, needs_target: bool = True)
     parser.set_defaults(queue_concurrency={})
     text = "Run up to N jobs of all queues together at once in each process (default: no limit)."
     add("--max-concurrency", type=_parse_count, metavar="N", help=text)
+    text = (
+        "With --max-concurrency, start a job only while the queues before its own have none. Other queues "
+        "come last (default: all queues take turns)."
+    )
+    add("--queue-order", type=_parse_order, metavar="QUEUE,...", help=text)
     add("--reload", action="store_true", help="Restart when a source file changes. Use it in development.")
     add("--processes", type=_parse_count, default=1, metavar="N", help="Run N processes (default: 1).")
     text = "Kill a process whose handler runs for this long, and fail the job (default: no limit)."
@@ -103,6 +116,8 @@ def find_conflict(options: argparse.Namespace) -> str | None:
     """Returns why the arguments cannot be used together, or on this system."""
     if options.concurrency is not None and options.concurrency < 1:
         return f"--concurrency must be a positive integer, but it is {options.concurrency}."
+    if options.queue_order and not options.max_concurrency:
+        return "--queue-order needs --max-concurrency, because each queue otherwise has its own slots."
     if ":" in (options.target or ""):
         if options.queue or options.concurrency or options.queue_concurrency:
             return "--queue and --concurrency do not apply to MODULE:FUNCTION."
@@ -134,6 +149,7 @@ def supervise(options: argparse.Namespace, setup: str | None = None) -> int:
         log_level=getattr(logging, options.log_level.upper()),
         reload=options.reload,
         max_concurrency=options.max_concurrency,
+        queue_order=options.queue_order,
     )
     if os.name != "posix":
         return run_single(settings)

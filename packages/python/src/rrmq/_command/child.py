@@ -81,7 +81,8 @@ class Child(Observer[Consumer]):
         self._consumers_with_companions: list[Consumer] = []
         # The slots in which earlier processes still run jobs, by topic.
         self._busy = busy or {}
-        self.slots = SharedSlots(settings.max_concurrency) if settings.max_concurrency else None
+        if settings.max_concurrency:
+            self.slots = SharedSlots(settings.max_concurrency, order=settings.queue_order or ())
         # The timed-out handlers that have not ended. A new job would delay their kill.
         self._timed_out: set[HandlerCall[Delivery]] = set()
         # The jobs whose unconfirmed outcomes the supervisor could not send.
@@ -352,6 +353,11 @@ class Child(Observer[Consumer]):
         if not workers or not all(isinstance(each, Worker | AsyncWorker) for each in workers):
             text = "The function must return a worker from topic.start(), or a list of workers"
             raise TypeError(f"{text}, but it returned {started!r}.")
+        queues = [each.codec.name for each in self._consumers]
+        if unknown := [each for each in self._settings.queue_order or () if each not in queues]:
+            raise LookupError(
+                f"--queue-order names the queue {unknown[0]!r}, which the command does not run."
+            )
 
     async def _beat(self) -> None:
         limit = self._settings.hard_timeout

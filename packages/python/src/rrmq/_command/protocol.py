@@ -42,6 +42,7 @@ class Settings:
     reload: bool
     kill_after: float | None = None
     max_concurrency: int | None = None
+    queue_order: list[str] | None = None
 
 
 def to_line(*message: object) -> bytes:

@@ -54,6 +54,13 @@ def _select_queues(alias: str | None, queues: list[str]) -> dict[str, list[str]]
     return {name: names for name, names in selected.items() if names or not queues}
 
 
+def _list_topics(queue: str, selected: dict[str, list[str]]) -> list[str]:
+    """Returns the topics of a queue in the selected backends. The process reports a queue that has none."""
+    backends = [(_list_backends()[alias], names) for alias, names in selected.items()]
+    topics = [each._prefix + queue for each, names in backends if queue in (names or each.queues or [queue])]
+    return list(dict.fromkeys(topics)) or [queue]
+
+
 def start_task_workers(selection: str) -> list[Worker]:
     selected, options, concurrency = json.loads(selection)
     backends, workers = _list_backends(), []
@@ -87,6 +94,8 @@ class Command(BaseCommand):
             queues = _select_queues(options["backend"], options["queue"] or [])
             given = {"concurrency": options["concurrency"]} if options["concurrency"] else {}
             selection = json.dumps([queues, given, options["queue_concurrency"]])
+            order = [topic for name in options["queue_order"] or () for topic in _list_topics(name, queues)]
+            options["queue_order"] = order
             options |= {"target": f"{__name__}:start_task_workers", "arguments": [selection]}
         # The system checks may have connected, but the supervisor itself never runs a query.
         connections.close_all()
