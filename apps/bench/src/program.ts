@@ -7,6 +7,7 @@ import { PYTHON_FLAGS, runPython } from './compare/python.ts';
 import { runSteps, STEPS_FLAGS } from './compare/steps.ts';
 import { DATA_CHECK_FLAGS, runDataCheck } from './data-check.ts';
 import { FAN_OUT_FLAGS, runFanOut } from './fan-out/fan-out.ts';
+import { NEIGHBORS_FLAGS, runNeighbors } from './fan-out/neighbors.ts';
 import { FEATURES_FLAGS, runFeatures } from './features/features.ts';
 import { addFlags, type Flags, type OptionsOf } from './flags.ts';
 import { FLEET_FLAGS, runFleet } from './fleet/fleet.ts';
@@ -43,6 +44,12 @@ export function createProgram(): Command {
   add('fleet', 'Compare how RRMQ and BullMQ spread jobs across workers', FLEET_FLAGS, runFleet);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);
   add('fan-out', 'Compare a wide fan-out with BullMQ and Celery', FAN_OUT_FLAGS, runFanOut);
+  add(
+    'neighbors',
+    'Measure small jobs while a wide fan-out is canceled, redriven or cleaned up',
+    NEIGHBORS_FLAGS,
+    runNeighbors,
+  );
   add('batches', 'Compare batch handlers with single jobs and BullMQ', BATCHES_FLAGS, runBatches);
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('python-rows', 'Compare batches in Python with Celery', PYTHON_ROWS_FLAGS, runPythonRows);

@@ -176,6 +176,14 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('neighbors reports each kind of small job beside each operation', async () => {
+    const sizes = ['--children=300', '--samples=2', '--quiet-seconds=0'];
+    const { code, output } = await run(['neighbors', ...sizes, `--directory=${data}`]);
+    expect(output.match(/^(Cancel|Redrive|Complete) the parent +\d/gm)).toHaveLength(12);
+    expect(code).toBe(0);
+    expect(readdirSync(data)).toEqual([]);
+  });
+
   it('features compares a feature with its baseline', async () => {
     const work = ['--work=crash-limit,list-by-key,until-empty', '--sizes=small', '--rounds=1'];
     const { code, output } = await run(['features', ...work, `--directory=${data}`]);

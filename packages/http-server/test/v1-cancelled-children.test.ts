@@ -1,9 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { CALL, JOB, JobCalls } from './support/job-calls.ts';
-import { until } from './support/node-under-test.ts';
 
-const callsTo = (topic: string) =>
-  Array.from({ length: 5 }, (_, at) => ({
+const callsTo = (topic: string, length = 5) =>
+  Array.from({ length }, (_, at) => ({
     ...CALL,
     name: `child ${at}`,
     message: { topic, body: at },
@@ -33,12 +32,6 @@ const REMOVE_JOB = {
   state: 'all',
 } as const;
 
-/** Returns the topics that deliver nothing for now. */
-function listHeld({ node: { group } }: JobCalls): string[] {
-  const names = Array.from(group.machine.topicsAfter(0), ({ name }) => name);
-  return names.filter((name) => group.machine.isPurging(name));
-}
-
 describe('the descendants of a removed job', () => {
   it.each([
     ['DELETE', JOB, undefined],
@@ -57,11 +50,17 @@ describe('the descendants of a removed job', () => {
     await using t = await startFamily();
     const { machine } = t.node.group;
     await t.node.group.run(REMOVE_JOB);
-    const received = t.receive('failed');
-    await until(() => t.node.server.waitingReceives > 0);
     expect(machine.stats('failed')?.ready).toBe(5);
-    while (machine.isCancelling) await t.advance(0);
-    expect(await received).toBeUndefined();
+    expect(await t.receive('failed')).toBeUndefined();
+    expect(machine.stats('failed')?.discarded.purged).toBe(5);
+  });
+
+  it('do not hold up the other jobs of their topic', async () => {
+    await using t = await startFamily();
+    await t.ok('POST', 'topics/mails/messages', { body: 'other', key: 'other' });
+    await t.node.group.run(REMOVE_JOB);
+    expect(await t.receive('mails')).toMatchObject({ body: 'other' });
+    expect(t.node.group.machine.stats('failed')?.ready).toBe(5);
   });
 
   it('do not hold up the deliveries and cancellations of unrelated topics', async () => {
@@ -73,7 +72,28 @@ describe('the descendants of a removed job', () => {
     await group.run(REMOVE_JOB);
     expect(await t.receive('flows')).toMatchObject({ body: 1 });
     expect(await t.send('DELETE', 'topics/plain/messages/5-1')).not.toHaveProperty('code');
-    expect(listHeld(t)).toEqual(['mails', 'failed']);
+    expect(group.machine.stats('failed')?.ready).toBe(5);
+  });
+
+  it('are not waited for by the cancellation of a job with children in the same topic', async () => {
+    await using t = await JobCalls.start();
+    const { group } = t.node;
+    for (const count of [200, 5]) {
+      await t.publish();
+      await t.record(await t.lease(), callsTo('mails', count), { suspend: true });
+    }
+    await group.run({
+      kind: 'set-budget',
+      limits: { steps: 40, bytes: 2 ** 20, resultBytes: 2 ** 20 },
+    });
+    await group.run(REMOVE_JOB);
+    await t.advance(10);
+    const before = group.machine.stats('mails')?.ready ?? 0;
+    expect(await t.send('DELETE', 'topics/orders/messages/1-2')).toMatchObject({
+      cascade: [{ topic: 'mails', deleted: 5 }],
+    });
+    expect(before).toBeGreaterThan(100);
+    expect(group.machine.stats('mails')?.ready).toBe(before - 5);
   });
 
   it('are not delivered from a topic that they or their parent have moved to', async () => {
@@ -88,6 +108,8 @@ describe('the descendants of a removed job', () => {
       await t.ok('POST', `topics/${topic}/dead/redrive`, { to });
     }
     await group.run({ ...REMOVE_JOB, topic: 'parents', topicNumber: 4 });
-    expect(listHeld(t)).toEqual(expect.arrayContaining(['mails', 'failed', 'children']));
+    expect(group.machine.stats('children')?.ready).toBe(1);
+    expect(await t.receive('children')).toBeUndefined();
+    expect(group.machine.stats('children')?.discarded.purged).toBe(1);
   });
 });

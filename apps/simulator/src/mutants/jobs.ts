@@ -155,7 +155,7 @@ const BUGS: readonly Mutant[] = [
     patches: [
       {
         file: 'queue/src/commands/definition.ts',
-        find: 'mustWait && !finishFlowTasks(state)',
+        find: 'scope && !finishFlowTasks(state, scope)',
         replace: 'false',
       },
     ],

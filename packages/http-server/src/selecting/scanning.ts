@@ -14,8 +14,14 @@ export type Scan<Result> = Generator<undefined, Result, undefined>;
 /** How long a scan runs before other requests get their turn. */
 const SLICE_MS = 2;
 
-function runSlice<Result>(scan: Scan<Result>): IteratorResult<undefined, Result> {
-  const endsMs = performance.now() + SLICE_MS;
+/** The shortest slice. A small job needs about ten iterations of the event loop, and each waits for one slice. */
+const SLICE_MS_MIN = 0.1;
+
+function runSlice<Result>(
+  scan: Scan<Result>,
+  sliceMs = SLICE_MS,
+): IteratorResult<undefined, Result> {
+  const endsMs = performance.now() + sliceMs;
   for (;;) {
     const step = scan.next();
     if (step.done === true || performance.now() >= endsMs) return step;
@@ -35,15 +41,17 @@ export function serveScan(call: Call, input: ReadInput, start: () => Scan<Reply>
   });
 }
 
-/** Runs a scan that prepares or previews a write on the leader. */
-export function scanAsLeader(call: Call, scan: Scan<MaybeReply>): MaybeReply {
+/** Runs a scan that prepares or previews a write on the leader. A slice lasts about as long as the other work before it. */
+export function scanAsLeader(call: Call, scan: Scan<MaybeReply>, sliceMs = SLICE_MS): MaybeReply {
   try {
-    const { done, value } = runSlice(scan);
-    if (done !== true)
-      setImmediate(
-        () => call.isDone || call.respond(call.recheckAccess() ?? scanAsLeader(call, scan)),
-      );
-    return value;
+    const { done, value } = runSlice(scan, sliceMs);
+    if (done === true) return value;
+    const pausedAt = performance.now();
+    setImmediate(() => {
+      const nextMs = Math.min(Math.max(performance.now() - pausedAt, SLICE_MS_MIN), SLICE_MS);
+      if (!call.isDone) call.respond(call.recheckAccess() ?? scanAsLeader(call, scan, nextMs));
+    });
+    return undefined;
   } catch (error) {
     if (!(error instanceof NotInLog)) throw error;
     return notLeader(call);

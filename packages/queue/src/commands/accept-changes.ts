@@ -1,5 +1,5 @@
 import { flagged, listOf, oneOf, optional, u32Within, u64From } from '../bytes/layout.ts';
-import { runFlowTasks } from '../lifecycle/steps/flow-tasks.ts';
+import { runFlowTasks } from '../lifecycle/steps/flow-turns.ts';
 import { recordRun } from '../lifecycle/steps/step-runs.ts';
 import { ACCEPTED_JOBS_MAX } from '../limits.ts';
 import { STEP_NAME } from '../message/job-fields.ts';
@@ -44,7 +44,11 @@ export const ACCEPT_CHANGES = defineCommand<AcceptChanges>({
   number: 52,
   feature: () => 'acceptedChanges',
   effect: 'grows',
-  selectsByState: () => true,
+  selectsByState: ({ topic, jobs }) => ({
+    kind: 'jobs',
+    topic,
+    sequences: jobs.map(({ sequence }) => sequence),
+  }),
   fields: {
     topic: TOPIC_NAME,
     topicNumber: u64From(1),

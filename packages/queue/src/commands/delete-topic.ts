@@ -1,4 +1,5 @@
 import { optional } from '../bytes/layout.ts';
+import { queueCancellation } from '../compat/closed-topics.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type QueueState, abandonSlot } from '../state/queue-state.ts';
@@ -47,9 +48,9 @@ function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic)
   state.retentionTimers.delete(slot);
   state.deadTimers.delete(slot);
   abandonSlot(state, slot);
-  const { flows, at } = state;
+  const { flows } = state;
   if (topic.jobs?.hasSteps === true && flows.record.rows > 0)
-    flows.queueCancellation(at, { kind: 'scan', flow: flows.record.created, next: 0 });
+    queueCancellation(state, { kind: 'scan', flow: flows.record.created, next: 0 });
   state.outcomes?.all();
   return { ok: true, kind: 'topic-deleted', topicNumber, messages };
 }

@@ -1,8 +1,10 @@
 import { has, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
 import { BOOLEAN, u64From } from '../bytes/layout.ts';
+import { queueCancellation } from '../compat/closed-topics.ts';
 import { cancelMessage } from '../lifecycle/cancellation.ts';
-import { runFlowTasks } from '../lifecycle/steps/flow-tasks.ts';
+import { markChildrenCancelled } from '../lifecycle/steps/durable-tasks.ts';
+import { runFlowTasks } from '../lifecycle/steps/flow-turns.ts';
 import { NEW_STEP, admitSteps, flowsOf } from '../lifecycle/steps/new-steps.ts';
 import { addDependent, addMessage } from '../lifecycle/transitions.ts';
 import { FLOW_DEPENDENCIES_MAX, MESSAGES_PER_COMMAND_MAX } from '../limits.ts';
@@ -235,8 +237,10 @@ function cancelFlow(state: QueueState, { flow }: CancelFlow): QueueResult {
   }
   // The children of `calls` steps are cancelled with their job, unless that has completed.
   const isCompleted = state.flows.step({ flow, position: 0 })?.status === 'completed';
-  if (isCompleted && (before.children?.open ?? 0) > 0)
-    state.flows.queueCancellation(state.at, { kind: 'cancel-children', flow, next: 1 });
+  if (isCompleted && (before.children?.open ?? 0) > 0) {
+    markChildrenCancelled(state, flow);
+    queueCancellation(state, { kind: 'cancel-children', flow, next: 1 });
+  }
   if (has(state, 'durableSteps')) runFlowTasks(state);
   return { ok: true, kind: 'flow-cancelled', cancelled };
 }

@@ -3,7 +3,7 @@ import { CompletedIndex, pagesInBlock } from '../state/jobs/completed-index.ts';
 import type { CompletedMessage } from '../state/jobs/completed-page.ts';
 import { JOB_DATA_PARTS, startCounting } from '../state/jobs/job-data.ts';
 import type { StoreMeta } from '../state/persistence/meta-record.ts';
-import type { StoreRecord } from '../state/persistence/records.ts';
+import type { FlowRecord, StoreRecord } from '../state/persistence/records.ts';
 import type { QueueState, Restore } from '../state/queue-state.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import type { Topic } from '../state/topics/topic.ts';
@@ -65,10 +65,7 @@ export class JobRestorer {
     this.checker.begin();
   }
 
-  flowRow(
-    record: StoreRecord<'flow' | 'flowStep' | 'flowTask'>,
-    copy: (slot: number) => void,
-  ): void {
+  flowRow(record: FlowRecord, copy: (slot: number) => void): void {
     const { slot } = this.#state.flows.record;
     const fits = slot > 0 && this.#restore.progress.base + record.key.slot === slot;
     ensure(fits, 'a flow record is in the wrong slot');

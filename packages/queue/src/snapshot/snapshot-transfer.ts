@@ -18,6 +18,7 @@ import {
 import { readRecord } from '../state/persistence/records.ts';
 import {
   DedupKind,
+  END_KEY,
   KeyKind,
   META_KEY,
   RESTORE_KEY,
@@ -156,6 +157,7 @@ function* entriesOf(view: StoreReader): Generator<SnapshotRecord | undefined> {
     [Buffer.of(RowKind.attempt), Buffer.of(DedupKind.dedupPage)],
     slots,
   );
+  yield* withoutLeftovers(view, [Buffer.of(RowKind.flowBacklog), END_KEY], slots);
 }
 
 /**

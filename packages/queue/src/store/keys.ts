@@ -34,6 +34,8 @@ export const RowKind = {
   flowTask: 31,
   jobIndex: 32,
   deadOrder: 33,
+  flowBacklog: 36,
+  flowTurn: 37,
 } as const;
 
 export type RowKind = (typeof RowKind)[keyof typeof RowKind];
@@ -93,6 +95,8 @@ const KEY_FIELDS: Readonly<Record<KindName, readonly Exclude<keyof ParsedKey, 'k
   flowTask: ['slot', 'number', 'sequence'], // a log time and the task number
   jobIndex: ['slot', 'number', 'sequence'], // see `job-index.ts`
   deadOrder: ['slot', 'number', 'sequence'], // `number` is the log time of the death
+  flowBacklog: ['slot', 'flow', 'number', 'sequence'], // `number` and `sequence` are those of a `flowTask`
+  flowTurn: ['slot', 'number', 'sequence'], // see `flow-backlog.ts`
 };
 
 /** The fields of a `keyed` row in a topic with `keys.byPriority`. `part` is the `rankOf` the priority, and is never 0. */
@@ -108,6 +112,8 @@ export interface ParsedKey {
   number: number;
   part: number;
   name: string;
+  /** Only a `flowBacklog` key has this field. */
+  flow?: number;
 }
 
 const KIND_NAMES = new Map<number | undefined, KindName>(
@@ -122,9 +128,7 @@ export const TOPIC_KINDS: readonly number[] = [
   ...Object.values(RowKind).filter((kind) => kind <= RowKind.settlements),
   RowKind.keyRate,
   DedupKind.dedupMessages,
-  ...Object.values(RowKind).filter((kind) => kind >= RowKind.attempt),
-  DedupKind.dedupPage,
-  DedupKind.dedupHashes,
+  ...Object.values(KIND_NUMBERS).filter((kind) => kind >= RowKind.attempt),
 ];
 
 const NAME_BYTES_MAX = Math.max(KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX);
@@ -133,7 +137,15 @@ const NAME_BYTES_MAX = Math.max(KEY_BYTES_MAX, PRODUCER_ID_BYTES_MAX);
 export function maybeParseKey(key: Buffer): ParsedKey | undefined {
   const kind = KIND_NAMES.get(key[0]);
   if (kind === undefined) return undefined;
-  const parsed = { kind, slot: 0, priority: 0, sequence: 0, number: 0, part: 0, name: '' };
+  const parsed: ParsedKey = {
+    kind,
+    slot: 0,
+    priority: 0,
+    sequence: 0,
+    number: 0,
+    part: 0,
+    name: '',
+  };
   let at = 1;
   const isRanked = kind === 'keyed' && key.length === RANKED_KEY_BYTES;
   for (const field of isRanked ? RANKED_FIELDS : KEY_FIELDS[kind]) {
@@ -168,7 +180,7 @@ export const RESTORE_KEY = Buffer.from([KeyKind.restore]);
 /** A key that sorts before all state keys. */
 export const FIRST_KEY = Buffer.from([0]);
 /** A key that sorts after all state keys. */
-export const END_KEY = Buffer.from([DedupKind.dedupHashes + 1]);
+export const END_KEY = Buffer.from([RowKind.flowTurn + 1]);
 
 /** Returns the key that consists of only a kind and a slot. It sorts before all other keys with that kind and slot. */
 export function slotKey(kind: number, slot: number): Buffer {
@@ -226,6 +238,8 @@ const ORDERED_KINDS: ReadonlySet<number> = new Set([
   RowKind.requestOrder,
   RowKind.jobIndex,
   RowKind.deadOrder,
+  RowKind.flowBacklog,
+  RowKind.flowTurn,
 ]);
 const IS_ORDERED = Array.from({ length: 256 }, (_, kind) => ORDERED_KINDS.has(kind));
 

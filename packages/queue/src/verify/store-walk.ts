@@ -187,6 +187,8 @@ class StoreWalk {
       case 'flow':
       case 'flowStep':
       case 'flowTask':
+      case 'flowBacklog':
+      case 'flowTurn':
         if (this.#isLeftover(slot)) return this.#countLeftover();
         ensure(slot === this.#meta.flows.slot, `a flow record is in the wrong slot ${slot}`);
         return this.#jobs?.takeFlowRecord(record);

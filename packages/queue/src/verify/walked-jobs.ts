@@ -7,7 +7,12 @@ import {
   sizeOfDetails,
 } from '../state/jobs/job-data.ts';
 import type { StoreMeta } from '../state/persistence/meta-record.ts';
-import { type ContentRecord, type StoreRecord, readRecord } from '../state/persistence/records.ts';
+import {
+  type FlowRecord,
+  type ContentRecord,
+  type StoreRecord,
+  readRecord,
+} from '../state/persistence/records.ts';
 import { Rows } from '../state/persistence/rows.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
 import { RowKind, messageKey } from '../store/keys.ts';
@@ -78,7 +83,7 @@ export class WalkedJobs {
     ensure(!isCompleted, `message ${sequence} of topic ${topic.number} is also completed`);
   }
 
-  takeFlowRecord(record: StoreRecord<'flow' | 'flowStep' | 'flowTask'>): void {
+  takeFlowRecord(record: FlowRecord): void {
     this.#checker.takeFlowRecord(record);
   }
 

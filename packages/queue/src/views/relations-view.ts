@@ -34,10 +34,22 @@ export interface FlowAnswers {
 /** Lets the children of a job share one read of its steps. The key is the job's flow. */
 export type AnswerCache = Map<number, FlowAnswers>;
 
+/** The jobs that a command or a request selects. */
+export type JobScope =
+  | { readonly kind: 'cluster' }
+  /** `removesJobs` says whether the selected jobs leave the topic. */
+  | { readonly kind: 'topic'; readonly topic: string; readonly removesJobs: boolean }
+  | { readonly kind: 'flow'; readonly flow: number }
+  | { readonly kind: 'jobs'; readonly topic: string; readonly sequences: readonly number[] };
+
 /** Shows how jobs depend on each other, so that a caller can predict what a change takes with it. Each read is bounded. */
 export interface RelationsView {
-  /** Whether the children and dependents of every changed job have been updated. */
-  readonly isSettled: boolean;
+  /** Whether some flows have work that continues in the background. */
+  readonly hasBacklog: boolean;
+  /** Returns whether earlier changes have reached the children and dependents in `scope`. */
+  isSettled(scope: JobScope): boolean;
+  /** Returns whether the entries from a log time on may have caused cancellations that are unfinished. */
+  isCancellingSince(at: number): boolean;
   /** Returns whether a topic has ever held a flow step or a durable job. */
   hasSteps(topic: string): boolean;
   /**

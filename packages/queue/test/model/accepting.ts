@@ -4,7 +4,7 @@ import { type QueueResult, refused } from '../../src/results/result.ts';
 import { redrive } from './background-tasks.ts';
 import { findStep } from './durable-steps.ts';
 import { ownStepOf } from './flow-steps.ts';
-import { runFlowTasks } from './flows.ts';
+import { runFlowTasks } from './flow-turns.ts';
 import type { ModelMessage } from './model-message.ts';
 import { redriveParked } from './moving.ts';
 import type { DurableModelStep, ReferenceState } from './state.ts';

@@ -6,7 +6,7 @@ import { charge, expire, hasBudget, stepsLeft } from './budget.ts';
 import { enforceRetention, removalTime } from './completing.ts';
 import { deadRemovalTime, enforceDeadRetention } from './dead-letters.ts';
 import { endTtl } from './expiry.ts';
-import { runFlowTasks } from './flows.ts';
+import { runFlowTasks, takeTurns } from './flow-turns.ts';
 import { countEarlierFlows } from './job-data.ts';
 import { endKeyPauses } from './key-pauses.ts';
 import { reviewKey, stepOfReview } from './key-review.ts';
@@ -37,6 +37,7 @@ export function advance(state: ReferenceState): QueueResult {
   const { at, spent } = state;
   for (const list of [leases, dueItems, requests]) runDue(state, list);
   runFlowTasks(state);
+  takeTurns(state);
   enforceRetention(state);
   enforceDeadRetention(state);
   for (const topic of state.topics) {
@@ -80,7 +81,8 @@ export function nextDue(state: ReferenceState): number | undefined {
     ...state.topics
       .flatMap(({ pausedKeys }) => Array.from(pausedKeys.values(), ({ end }) => end))
       .filter((at) => at < Infinity),
-    ...state.flowTasks.map(({ at }) => at),
+    ...state.flowTasks.filter(({ work }) => !work.isPostponed).map(({ at }) => at),
+    ...state.flowTurns.map(() => state.at),
     ...state.topics
       .flatMap((topic) => [removalTime(state, topic), deadRemovalTime(topic)])
       .filter((at) => at < Infinity),

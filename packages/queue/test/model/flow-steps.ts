@@ -14,6 +14,7 @@ import {
 } from '../../src/message/child-positions.ts';
 import { messageId } from '../../src/results/result.ts';
 import type { FlowState, StepPhase } from '../../src/views/job-view.ts';
+import { awaitsCancellation } from './ancestors.ts';
 import type { Delay, MessageStatus, ModelMessage } from './model-message.ts';
 import type {
   CallStep,
@@ -45,9 +46,11 @@ export function stepOf({ flows }: ReferenceState, held: ModelMessage): ModelStep
 export const isOpen = ({ status }: ModelStep): boolean =>
   status !== 'completed' && status !== 'removed';
 
-/** Adds a task behind all tasks that are due at the same time or earlier. */
-export function queueTask(state: ReferenceState, task: FlowTask): void {
-  state.flowTasks = [...state.flowTasks, task].toSorted((a, b) => a.at - b.at);
+/** Adds one piece of work behind all tasks that are due at the same time or earlier. */
+export function queueTask(state: ReferenceState, ...tasks: FlowTask[]): void {
+  const work = { isPostponed: false };
+  const added = tasks.map((task) => ({ ...task, work }));
+  state.flowTasks = [...state.flowTasks, ...added].toSorted((a, b) => a.at - b.at);
 }
 
 /** Returns the step that stands for a durable job in its own flow. */
@@ -241,8 +244,10 @@ function updateJob(state: ReferenceState, own: ModelStep, before: Status, cause?
   const [, step] = steps;
   if (step === undefined) return;
   if (job.isSuspended && !job.forgetting) queueTask(state, { at, kind: 'redrive-children', step });
-  if (!isOpen(own) && listWithChildren(own.flow).some(isOpen))
-    queueTask(state, { at, kind: 'close', step });
+  if (isOpen(own) || !listWithChildren(own.flow).some(isOpen)) return;
+  const cancelsChildren = status === 'completed' && awaitsCancellation(state, own.held);
+  if (cancelsChildren) own.flow.cancelsChildren = true;
+  queueTask(state, { at, kind: cancelsChildren ? 'cancel-children' : 'close', step });
 }
 
 const PHASES_OF_MESSAGES: Record<Status, StepPhase> = {
@@ -391,7 +396,7 @@ function deleteIfDone(state: ReferenceState, flow: ModelFlow): void {
     kind: 'delete',
     flow,
   } as const;
-  for (let left = all.length; left > 0; left -= 1) queueTask(state, task);
+  queueTask(state, ...all.map(() => task));
 }
 
 /** Reports the completion or the first failure of a step. A dependent never waits again, so later failures do not matter. */
@@ -406,7 +411,7 @@ function tellDependents(state: ReferenceState, step: ModelStep, verb: string | u
   );
   const failure = verb && `Dependency "${name}" (message ${id}) ${verb}.`;
   const position = flow.steps.indexOf(step);
-  for (const dependent of flow.steps.filter(({ after }) => after.includes(position))) {
-    queueTask(state, { at: state.at, kind: 'notify', dependent, position, failure });
-  }
+  const dependents = flow.steps.filter(({ after }) => after.includes(position));
+  const notice = { at: state.at, kind: 'notify', position, failure } as const;
+  queueTask(state, ...dependents.map((dependent) => ({ ...notice, dependent })));
 }

@@ -1,7 +1,5 @@
 import { has } from '@rrmq/contract/features';
 import type { CancelFlow, PublishFlow } from '../../src/commands/flows.ts';
-import type { PlainCommand } from '../../src/commands/plain-commands.ts';
-import type { Signal } from '../../src/commands/signal.ts';
 import { CHILD_COST, FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
 import { toChildPosition } from '../../src/message/child-positions.ts';
 import { type QueueResult, heldByDeadLetter, refused } from '../../src/results/result.ts';
@@ -32,6 +30,7 @@ import {
   stepOf,
   trackFailures,
 } from './flow-steps.ts';
+import { runFlowTasks } from './flow-turns.ts';
 import { delayIn, statusOf } from './new-messages.ts';
 import { addNew, admitSteps } from './publishing.ts';
 import { cancel } from './removing.ts';
@@ -40,11 +39,10 @@ import { note } from './settling.ts';
 import { countUnread } from './signal-queues.ts';
 import {
   type CallStep,
-  type FlowTask,
   type ModelFlow,
   type ModelStep,
+  type QueuedTask,
   type ReferenceState,
-  nothingSpent,
 } from './state.ts';
 import { fireTimer, setClosed } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
@@ -129,8 +127,10 @@ export function cancelFlow(state: ReferenceState, command: CancelFlow): QueueRes
   }
   if (flow.failures && cancelled > 0) flow.failures = { faults: 0, cancelled: before + cancelled };
   const [own, step] = flow.steps;
-  if (step && own?.status === 'completed' && flow.steps.some(hasOpenChildren))
+  if (step && own?.status === 'completed' && flow.steps.some(hasOpenChildren)) {
+    flow.cancelsChildren = true;
     queueTask(state, { at: state.at, kind: 'cancel-children', step });
+  }
   if (has(state, 'durableSteps')) runFlowTasks(state);
   return { ok: true, kind: 'flow-cancelled', cancelled };
 }
@@ -148,22 +148,16 @@ export function releaseTimers(state: ReferenceState, topics: readonly ReferenceT
     queueTask(state, { at: 0, kind: 'scan', flow: state.flowsCreated, position: 0 });
 }
 
-/** Runs the tasks that are due until the budget is used up. */
-export function runFlowTasks(state: ReferenceState): void {
-  while (hasBudget(state)) {
-    const [task, ...others] = state.flowTasks;
-    if (task === undefined || task.at > state.at) return;
-    if (task.kind === 'delete') hideFlow(state, task.flow);
-    if (!hasBudget(state)) return;
-    state.flowTasks = others;
-    if (task.kind === 'notify') notify(state, task);
-    else if (task.kind === 'release') {
-      releaseHeldSteps(state, task);
-      continue;
-    } else if ('step' in task) runDurableTask(state, task);
-    else if (task.kind === 'scan' && !scan(state, task)) continue;
-    state.spent.steps += 1;
-  }
+/** Does the work of one task, which costs about one step of the budget. */
+export function runTask(state: ReferenceState, task: QueuedTask): void {
+  if (task.kind === 'delete') hideFlow(state, task.flow);
+  if (!hasBudget(state)) return;
+  state.flowTasks = state.flowTasks.filter((each) => each !== task);
+  if (task.kind === 'release') return releaseHeldSteps(state, task);
+  if (task.kind === 'notify') notify(state, task);
+  else if ('step' in task) runDurableTask(state, task);
+  else if (task.kind === 'scan' && !scan(state, task)) return;
+  state.spent.steps += 1;
 }
 
 /** Deletes everything of a flow except its steps, unless that has been done. */
@@ -172,28 +166,7 @@ function hideFlow({ flows, spent }: ReferenceState, flow: ModelFlow): void {
   spent.steps += countUnread(flow) + Math.floor((flow.output?.bytes ?? 0) / OUTPUT_BYTES_PER_STEP);
 }
 
-/** Runs the due tasks before a command that selects messages by state, and returns whether the command may follow. */
-export function finishFlowTasks(state: ReferenceState, command: PlainCommand): boolean {
-  const selects =
-    command.kind === 'redrive' ||
-    command.kind === 'resume-job' ||
-    command.kind === 'accept-changes' ||
-    (command.kind === 'signal' && isForgetting(state, command)) ||
-    (command.kind === 'purge' && command.state !== 'completed') ||
-    (command.kind === 'remove' && command.state !== 'completed' && command.state !== 'all');
-  if (!has(state, 'finalOutcomes') || !selects) return true;
-  runFlowTasks(state);
-  state.spent = nothingSpent();
-  return state.flowTasks.every(({ at }) => at > state.at);
-}
-
-function isForgetting(state: ReferenceState, { topic, topicNumber, sequence }: Signal): boolean {
-  const found = state.topics.find(({ name, number }) => name === topic && number === topicNumber);
-  const held = found?.find(sequence);
-  return held !== undefined && ownStepOf(state, held)?.flow.job?.forgetting !== undefined;
-}
-
-type TaskOf<Kind> = Extract<FlowTask, { kind: Kind }>;
+type TaskOf<Kind> = Extract<QueuedTask, { kind: Kind }>;
 
 function notify(state: ReferenceState, { dependent, position, failure }: TaskOf<'notify'>): void {
   const { topic, held, awaited, runAnyway, status: stepStatus } = dependent;
@@ -260,7 +233,10 @@ const isActive = (step: ModelStep): boolean =>
   step.status === 'live' ||
   (step.isSkipped && dependenciesOf(step).every(({ status }) => status === 'completed'));
 
-function runDurableTask(state: ReferenceState, task: Extract<FlowTask, { step: ModelStep }>): void {
+function runDurableTask(
+  state: ReferenceState,
+  task: Extract<QueuedTask, { step: ModelStep }>,
+): void {
   const { kind, step } = task;
   const { number, steps, job } = step.flow;
   const [own] = steps;
@@ -316,7 +292,10 @@ function findPosition(step: ModelStep): number {
 }
 
 /** Starts the children that wait for their key, in order. */
-function admitChildren(state: ReferenceState, task: Extract<FlowTask, { step: ModelStep }>): void {
+function admitChildren(
+  state: ReferenceState,
+  task: Extract<QueuedTask, { step: ModelStep }>,
+): void {
   const { step } = task;
   if (!isCallStep(step)) return;
   const { call } = step;

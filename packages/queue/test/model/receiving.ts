@@ -1,7 +1,7 @@
 import { has } from '@rrmq/contract/features';
 import type { Receive } from '../../src/commands/receive.ts';
 import { type Settlement, deliveriesIn } from '../../src/commands/settlement.ts';
-import { MESSAGES_PER_COMMAND_MAX, RECEIVE_BYTES_MAX } from '../../src/limits.ts';
+import { RECEIVE_BYTES_MAX } from '../../src/limits.ts';
 import { TokenSigner } from '../../src/message/lease-token.ts';
 import {
   type Delivery,
@@ -14,8 +14,8 @@ import { endDueLeases } from './advance.ts';
 import { sizeOf } from './budget.ts';
 import { complete, trimCompleted } from './completing.ts';
 import { trimDead } from './dead-letters.ts';
-import { firstAlive, nextOfBatch } from './delivery-order.ts';
-import { runFlowTasks } from './flows.ts';
+import { firstAlive, nextOfBatch, startSearch } from './delivery-order.ts';
+import { runFlowTasks } from './flow-turns.ts';
 import { stepOfReview } from './key-review.ts';
 import { type Lease, type ModelMessage, leaseEnd } from './model-message.ts';
 import { findReturned, settle } from './settling.ts';
@@ -45,7 +45,7 @@ function lease(state: ReferenceState, topic: ReferenceTopic, command: Receive): 
   if (secret === undefined) return [];
   if (state.topics.every((each) => each.leased().length === 0)) state.steppedMs = 0;
   const leased: ModelMessage[] = [];
-  const left = { messages: MESSAGES_PER_COMMAND_MAX, bytes: state.limits.bytes };
+  const left = startSearch(state.limits.bytes);
   while (leased.length < max && topic.leasable(at) > 0) {
     const last = sameKey && !byKey ? leased.at(-1)?.message : undefined;
     const held = byKey
@@ -119,7 +119,7 @@ export function pop(state: ReferenceState, topic: ReferenceTopic): QueueResult {
   const { at } = state;
   if (topic.paused.receiving) return refused('paused');
   if (topic.deliverable(at) <= 0) return refused('no-message');
-  const left = { messages: MESSAGES_PER_COMMAND_MAX, bytes: RECEIVE_BYTES_MAX };
+  const left = startSearch(RECEIVE_BYTES_MAX);
   const held = firstAlive(state, topic, left);
   if (held === undefined) return refused('no-message');
   const { key } = held.message;

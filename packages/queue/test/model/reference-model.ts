@@ -39,15 +39,9 @@ import { replay } from './completing.ts';
 import { addDeadCopies, startSorting } from './dead-letters.ts';
 import { recordSteps, resumeJob } from './durable-steps.ts';
 import { appendOutput } from './emitting.ts';
+import { finishFlowTasks, runFlowTasks } from './flow-turns.ts';
 import { type StoredFlows, type StoredOutputs, flowsViewOf, outputsViewOf } from './flows-view.ts';
-import {
-  cancelFlow,
-  endStepsOf,
-  finishFlowTasks,
-  publishFlow,
-  releaseTimers,
-  runFlowTasks,
-} from './flows.ts';
+import { cancelFlow, endStepsOf, publishFlow, releaseTimers } from './flows.ts';
 import { describeJobData, startCounting } from './job-data.ts';
 import { pauseKey, resumeKey } from './key-pauses.ts';
 import { stepOfReview } from './key-review.ts';
@@ -96,6 +90,7 @@ export class ReferenceModel {
       flowsCreated: 0,
       flows: new Map(),
       flowTasks: [],
+      flowTurns: [],
     };
   }
 

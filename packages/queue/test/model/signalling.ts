@@ -6,7 +6,7 @@ import { isParked } from '../../src/message/job-fields.ts';
 import { type QueueResult, refused } from '../../src/results/result.ts';
 import { createFlow, findStep, startStep } from './durable-steps.ts';
 import { isHeld, ownStepOf } from './flow-steps.ts';
-import { runFlowTasks } from './flows.ts';
+import { runFlowTasks } from './flow-turns.ts';
 import { type CompletedMessage, type ModelMessage, isDead } from './model-message.ts';
 import { appendSignal, findQueue, isDuplicate } from './signal-queues.ts';
 import type { ReferenceState } from './state.ts';

@@ -55,7 +55,9 @@ export interface ReferenceState {
   /** The flows by number, oldest first. */
   readonly flows: Map<number, ModelFlow>;
   /** The pending work on flows, in the order in which it runs. */
-  flowTasks: FlowTask[];
+  flowTasks: QueuedTask[];
+  /** The flows with postponed tasks, newest turn first. The turn without a flow is that of the scans. */
+  flowTurns: { readonly flow: ModelFlow | undefined; readonly taken: number }[];
   /** Set with `countedJobData`. */
   counting?: {
     /** The time at which the feature took effect. */
@@ -108,6 +110,8 @@ export interface ModelFlow {
   failures?: { cancelled: number; faults: number };
   /** Whether a `runAnyway` step waits for indirect dependencies. */
   holdsSteps?: boolean;
+  /** Set once the children of a completed job have been cancelled. */
+  cancelsChildren?: boolean;
   readonly job?: ModelJob;
   output?: ModelOutput;
   /** The claims of the job's ancestors, outermost first, and then its own. */
@@ -241,6 +245,9 @@ export type FlowTask = { readonly at: number } & (
   /** Continues the search for the steps of deleted topics. */
   | { readonly kind: 'scan'; readonly flow: number; readonly position: number }
 );
+
+/** The tasks that share their `work` are postponed together, if they do not all finish in their first turn. */
+export type QueuedTask = FlowTask & { readonly work: { isPostponed: boolean } };
 
 export interface KnownSchedule {
   schedule: Schedule;

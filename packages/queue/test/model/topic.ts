@@ -94,6 +94,7 @@ const groupOf = ({ key, priority }: Message): string =>
 export class ReferenceTopic {
   readonly name: string;
   readonly number: number;
+  readonly createdAt: number;
   settings: TopicSettings;
   version = 1;
   paused: TopicView['paused'] = { publishing: false, receiving: false };
@@ -157,6 +158,7 @@ export class ReferenceTopic {
 
   constructor(name: string, number: number, settings: TopicSettings, cluster: Cluster) {
     this.#cluster = cluster;
+    this.createdAt = cluster.at;
     this.name = name;
     this.number = number;
     this.settings = settings;
@@ -369,9 +371,11 @@ export class ReferenceTopic {
   }
 
   /** Returns the next message to deliver. */
-  first(): ModelMessage | undefined {
+  first(priorityMax = Infinity): ModelMessage | undefined {
     return this.heldKeys.next(
-      this.#heads().toSorted((a, b) => b.message.priority - a.message.priority)[0],
+      this.#heads()
+        .filter(({ message }) => message.priority <= priorityMax)
+        .toSorted((a, b) => b.message.priority - a.message.priority)[0],
     );
   }
 

@@ -130,9 +130,9 @@ describeRules('a flow', (start) => {
     t.run({ kind: 'set-budget', limits: { steps: 20, bytes: 4_194_304, resultBytes: 0 } });
     publishFlow(t, fanOut(50));
     t.pop();
-    expect(t.stats()).toMatchObject({ ready: 20, waiting: 30 });
+    expect(t.stats()).toMatchObject({ ready: 10, waiting: 40 });
     expect(t.nextDue()).toBe(t.at);
-    expect([t.advance(), t.advance()]).toEqual([20, 10]);
+    expect([t.advance(), t.advance()]).toEqual([20, 20]);
     expect(t.stats()).toMatchObject({ ready: 50, waiting: 0 });
   });
 

@@ -1,10 +1,10 @@
-// Runs the queued work of flows within the budget of an entry. See `docs/internals/queue-rules.md#flows`.
+// Runs one task of a flow. Each visited step costs one step of the budget. See `docs/internals/queue-rules.md#flows`.
 import { has } from '@rrmq/contract/features';
 import { isChildPosition } from '../../message/child-positions.ts';
 import { withEvent } from '../../message/delivery-history.ts';
 import { countDeath } from '../../observations/attempt-outcomes.ts';
 import { keepFlow } from '../../observations/watchers.ts';
-import { hasBudget, newBudget } from '../../state/entry-budget.ts';
+import { hasBudget } from '../../state/entry-budget.ts';
 import { findNextPosition, hasOpenChildren, toChildId } from '../../state/jobs/children.ts';
 import { type FlowTask, type StepRow, hasMessage } from '../../state/jobs/flow-rows.ts';
 import type { StepId } from '../../state/jobs/flows.ts';
@@ -22,26 +22,8 @@ import { isTimerHeld, startTimer } from './step-timers.ts';
 
 type Notify = Extract<FlowTask, { kind: 'notify' }>;
 
-/** Runs the tasks that are due, and returns whether all are done. If so, the entry gets a new budget for its command. */
-export function finishFlowTasks(state: QueueState): boolean {
-  runFlowTasks(state);
-  if ((state.flows.firstTask?.at ?? Infinity) <= state.at) return false;
-  state.budget = newBudget(state.budget.limits, state.version);
-  return true;
-}
-
-/** Runs the tasks that are due. Each visited step costs one step of the budget. */
-export function runFlowTasks(state: QueueState): void {
-  const { flows, budget } = state;
-  while (hasBudget(budget)) {
-    const first = flows.firstTask;
-    if (first === undefined || first.at > state.at) return;
-    flows.replaceTask(first, run(state, first.task));
-  }
-}
-
 /** Runs a task until the budget is used up, and returns its remaining work. */
-function run(state: QueueState, task: FlowTask): FlowTask | undefined {
+export function runTask(state: QueueState, task: FlowTask): FlowTask | undefined {
   switch (task.kind) {
     case 'notify':
       return notifyDependents(state, task);

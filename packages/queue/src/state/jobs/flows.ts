@@ -22,6 +22,7 @@ import { Decoded, OrderedRows, type Rows } from '../persistence/rows.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import { CHILD_DIGESTS } from './child-rows.ts';
 import { INBOX, type Inbox, SPARES } from './durable-rows.ts';
+import { FlowBacklog } from './flow-backlog.ts';
 import {
   FLOW_IDENTITY,
   FLOW_NUMBER_END,
@@ -176,6 +177,7 @@ const NO_LEDGER: SizeLedger = { isCounted: () => false, add: () => undefined };
  */
 export class Flows {
   readonly record: FlowsRecord;
+  readonly backlog: FlowBacklog;
   readonly cancelledTopics: WriteOnly<CancelledTopics>;
   readonly #rows: Rows;
   readonly #ledger: SizeLedger;
@@ -189,6 +191,7 @@ export class Flows {
   constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS, ledger = NO_LEDGER) {
     this.record = { ...record };
     this.cancelledTopics = new CancelledTopics(record.created);
+    this.backlog = new FlowBacklog(rows, this.record);
     this.#rows = rows;
     this.#ledger = ledger;
     this.#index = new JobIndex(rows);
@@ -498,12 +501,18 @@ export class Flows {
       this.#ledger.add(topicNumber, size.part, bytes);
   }
 
-  /** The task that is due first. Tasks with the same time run in the order in which they were queued. */
+  /** The task that is due first, outside the backlog. Tasks with the same time run in the order in which they were queued. */
   get firstTask(): QueuedTask | undefined {
     const row = this.#tasks.first;
     if (row === undefined) return undefined;
     const suffix = row.key.slice(this.#tasks.prefix.length);
     return { at: readU64Text(suffix, 0), task: fromBytes(FLOW_TASK, row.value), suffix };
+  }
+
+  /** Returns whether a task is due that has not had its first turn. */
+  hasDueTask(now: number): boolean {
+    const row = this.#tasks.first;
+    return row !== undefined && readU64Text(row.key, this.#tasks.prefix.length) <= now;
   }
 
   queue(at: number, task: FlowTask): TaskId {
@@ -513,9 +522,8 @@ export class Flows {
     return { at, number: this.record.queued };
   }
 
-  /** Queues a task that can cancel the children of a removed job. */
-  queueCancellation(at: number, task: FlowTask): void {
-    this.queue(at, task);
+  /** Closes the topics that a new task can cancel children in. Only a cluster without `flowTurns` needs this. */
+  closeTopics(at: number, task: FlowTask): void {
     this.#cancelsThrough = at;
     const own = task.kind === 'scan' ? undefined : this.step({ flow: task.flow, position: 0 });
     this.cancelledTopics.start(task.flow, own?.topicNumber);
@@ -532,8 +540,10 @@ export class Flows {
   }
 
   /** Deletes a task that is not running. */
-  cancelTask({ at, number }: TaskId): void {
-    this.#tasks.delete(u64Text(at) + u64Text(number));
+  cancelTask(flow: number, { at, number }: TaskId): void {
+    const suffix = u64Text(at) + u64Text(number);
+    if (this.backlog.cancel(flow, suffix)) return;
+    this.#tasks.delete(suffix);
     this.record.rows -= 1;
   }
 

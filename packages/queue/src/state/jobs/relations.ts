@@ -7,11 +7,15 @@ import { findNextPosition, hasOpenChildren, isChildOfDeadCall } from './children
 import { hasMessage, isDeadChild, isOpenStep } from './flow-rows.ts';
 import type { Read } from './flows-view.ts';
 import type { StepId } from './flows.ts';
+import { hasRelatedTasks } from './related-tasks.ts';
 
 export const createRelationsView = (state: QueueState, read: Read): RelationsView => ({
-  get isSettled() {
-    return read(() => (state.flows.firstTask?.at ?? Infinity) > state.at);
+  get hasBacklog() {
+    return read(() => !state.flows.backlog.isEmpty);
   },
+  isSettled: (scope) =>
+    read(() => !state.flows.hasDueTask(state.at) && !hasRelatedTasks(state, scope)),
+  isCancellingSince: (at) => read(() => isCancellingSince(state, at)),
   hasSteps: (topic) => state.topics.get(topic)?.jobs?.hasSteps === true,
   hasStepsElsewhere: (flow, topic, publishedAt) =>
     read(() => hasStepsElsewhere(state, flow, { topic, publishedAt })),
@@ -19,6 +23,17 @@ export const createRelationsView = (state: QueueState, read: Read): RelationsVie
     read(() => new AnswerSearch(state, cache).examine(job, path)),
   step: (id) => read(() => describeStep(state, id)),
 });
+
+/** New work has had the fewest turns, so it is among the first. If it is missed, a response only comes earlier. */
+const RECENT_TURNS_MAX = 32;
+
+function isCancellingSince({ flows, at: now }: QueueState, at: number): boolean {
+  if (flows.hasDueTask(now)) return true;
+  return flows.backlog.listTurns(RECENT_TURNS_MAX).some(({ flow, since }) => {
+    const kind = since >= at ? flows.backlog.findFirst(flow)?.task.kind : undefined;
+    return kind === 'close' || kind === 'cancel-children' || kind === 'scan';
+  });
+}
 
 function describeStep(state: QueueState, id: StepId): RelatedStep | undefined {
   const row = state.flows.step(id);

@@ -16,6 +16,7 @@ import { ORDER_ROW, REQUEST_ROW } from '../dedup/requests.ts';
 import { ATTEMPT } from '../jobs/attempts.ts';
 import { BLOCK_BYTES, pagesInBlock } from '../jobs/completed-index.ts';
 import { readCompletedPage } from '../jobs/completed-page.ts';
+import { FLOW_TURN } from '../jobs/flow-backlog.ts';
 import { FLOW_ROW, FLOW_TASK, readStepPart } from '../jobs/flow-rows.ts';
 import { LISTED_HASHES } from '../jobs/job-index.ts';
 import { readKeyRow, readKeyedRow, readTurnRow } from '../keys/key-rows.ts';
@@ -65,6 +66,8 @@ const VALUES = {
   flowTask: row((reader) => FLOW_TASK.read(reader)),
   jobIndex: row((reader) => LISTED_HASHES.read(reader)),
   deadOrder: row(() => undefined),
+  flowBacklog: row((reader) => FLOW_TASK.read(reader)),
+  flowTurn: row((reader) => FLOW_TURN.read(reader)),
 } satisfies Record<KindName, (entry: StoreEntry, key: ParsedKey) => unknown>;
 
 /** A decoded entry of a store, snapshot or backup. */
@@ -75,6 +78,9 @@ export type StoreRecord<Kind extends KindName = KindName> = {
     readonly value: ReturnType<(typeof VALUES)[Each]>;
   };
 }[Kind];
+
+/** A record in the slot of the flows, other than their index. */
+export type FlowRecord = StoreRecord<'flow' | 'flowStep' | 'flowTask' | 'flowBacklog' | 'flowTurn'>;
 
 /** A record that is part of a topic's contents. */
 export type ContentRecord = StoreRecord<
@@ -93,9 +99,7 @@ export type ContentRecord = StoreRecord<
     | 'dedupTimers'
     | 'dedupPage'
     | 'dedupHashes'
-    | 'flow'
-    | 'flowStep'
-    | 'flowTask'
+    | FlowRecord['kind']
     | 'jobIndex'
   >
 >;

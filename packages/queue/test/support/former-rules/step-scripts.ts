@@ -1,4 +1,5 @@
 // Scripts for the former rules of flows and durable steps.
+import { callChildren, cancel, lowerBudget } from '../families.ts';
 import { APPROVAL, JOB, ORDERED, SUSPEND, call, signal, step } from '../step-updates.ts';
 import type { LogScript, RuleScript } from './script-recorder.ts';
 
@@ -98,6 +99,29 @@ export const STEP_SCRIPTS: readonly RuleScript[] = [
       leaseJob(t);
       const steps = Array.from({ length: 50 }, (_, number) => step(`s${number}`));
       t.record('job', steps, ORDERED);
+    },
+  },
+  {
+    name: 'a receive during a long cancellation',
+    version: 27,
+    play(t) {
+      leaseJob(t);
+      callChildren(t, 'job', 30);
+      lowerBudget(t);
+      cancel(t, 1);
+      t.receive(1, { topic: 'u' });
+      t.advance();
+    },
+  },
+  {
+    name: 'a long cancellation of the children of a completed job',
+    version: 27,
+    play(t) {
+      leaseJob(t);
+      callChildren(t, 'job', 30);
+      t.ack('job');
+      lowerBudget(t);
+      t.run({ kind: 'cancel-flow', flow: 1 });
     },
   },
 ];
