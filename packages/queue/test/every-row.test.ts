@@ -15,6 +15,7 @@ import { findViolations } from './checks/invariants.ts';
 import { chunkOf, recordsOf } from './support/chunk-records.ts';
 import { chunksOf, install, machineAfter, openMachine, portrait, run } from './support/commands.ts';
 import { addDurableJob, machineWithEveryRow, playOut } from './support/every-row.ts';
+import { addBacklog } from './support/families.ts';
 import { HistoryRun, START, firstStep, runEntry, someHistoryStep } from './support/histories.ts';
 import { logOf, openLogged } from './support/test-log.ts';
 
@@ -46,6 +47,7 @@ describe('a store with every kind of row', () => {
     const host = new MemoryStoreHost();
     const machine = await machineWithEveryRow({ host });
     addDurableJob(machine);
+    addBacklog(machine);
     await machine.flush();
     expect(findViolations(machine)).toEqual([]);
     await machine.close();

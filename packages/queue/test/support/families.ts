@@ -1,8 +1,10 @@
 // Builds durable jobs with many children, for the tests of what happens beside their cancellation or redrive.
-import type { NewMessage } from '@rrmq/queue';
+import { FEATURES } from '@rrmq/contract/features';
+import type { NewMessage, QueueMachine } from '@rrmq/queue';
 import type { StepUpdate } from '@rrmq/queue/internal';
 import { INITIAL_BUDGET } from '../../src/limits.ts';
-import type { Script } from './script.ts';
+import { MachineTarget } from './machine-target.ts';
+import { Script } from './script.ts';
 
 export const CALLS = { kind: 'calls', name: 'all' } as const;
 
@@ -39,4 +41,19 @@ export const cancel = (t: Script, ...sequences: number[]) =>
 
 export function finishTasks(t: Script): void {
   while ((t.nextDue() ?? Infinity) <= t.at) t.advance();
+}
+
+/** Adds a cancellation that has not finished, so that the store has the rows of a backlog. */
+export function addBacklog(machine: QueueMachine): void {
+  const t = new Script(new MachineTarget(machine));
+  const topic = 'family';
+  t.at = machine.time;
+  t.run({ kind: 'raise-version', version: FEATURES.flowTurns });
+  t.create(topic);
+  t.publishTo(topic, 'job');
+  t.receive(1, { topic });
+  callChildren(t, 'job', 10, { topic, to: topic });
+  lowerBudget(t);
+  const topicNumber = machine.topic(topic)?.number ?? 0;
+  t.run({ kind: 'remove', topic, topicNumber, sequences: [1], state: 'all' });
 }

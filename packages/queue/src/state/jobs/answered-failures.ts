@@ -2,7 +2,7 @@
  * Finds the dead letters whose redrive would undo a handler's answer to a failure, such as a refund
  * for a shipment that has died. See `docs/internals/queue-rules.md#answered-failures`.
  */
-import { ANSWER_READS_MAX } from '../../limits.ts';
+import { ANSWER_LATER_READS_MAX, ANSWER_READS_MAX } from '../../limits.ts';
 import { isChildPosition } from '../../message/child-positions.ts';
 import { CONFLICT_STEP_PREFIX } from '../../views/failure-view.ts';
 import type {
@@ -136,7 +136,8 @@ export class AnswerSearch {
   examine({ step, ownFlow }: SearchedJob, path?: readonly StepId[]): AnswerVerdict {
     if (this.#isAnswered(step)) return { kind: 'child' };
     if (ownFlow === undefined) return { kind: 'none' };
-    return this.#searchChildren(path ?? [{ flow: ownFlow, position: 0 }]);
+    if (path !== undefined) return this.#searchChildren(path, ANSWER_LATER_READS_MAX);
+    return this.#searchChildren([{ flow: ownFlow, position: 0 }], ANSWER_READS_MAX);
   }
 
   /** Returns whether a child has been answered, or an ancestor that its redrive would resume. */
@@ -161,10 +162,10 @@ export class AnswerSearch {
   }
 
   /** Walks the jobs that a redrive of the first job in `from` would take along, depth first. */
-  #searchChildren(from: readonly StepId[]): AnswerVerdict {
+  #searchChildren(from: readonly StepId[], reads: number): AnswerVerdict {
     const { flows, attempts } = this.#state;
     const path = [...from];
-    const readsMax = this.reads + ANSWER_READS_MAX;
+    const readsMax = this.reads + reads;
     for (let id = path.pop(); id !== undefined; id = path.pop()) {
       if (this.reads >= readsMax) return { kind: 'unfinished', path: [...path, id] };
       this.reads += 1;
