@@ -1,6 +1,6 @@
 // Measures how long small jobs take while the children of another tenant are cancelled, redriven or cleaned up.
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Client, connect } from '@rrmq/client';
+import { connect, type RrmqClient } from '@rrmq/client';
 import { Cluster } from '../cluster/cluster.ts';
 import { mean, median, percentile, type Row, times } from '../figures.ts';
 import { flag, namesOf, type OptionsOf } from '../flags.ts';
@@ -100,7 +100,7 @@ async function measure(run: Run, operation: Operation, options: NeighborsOptions
 }
 
 /** Starts the workers of the children's topic and of the small jobs. The children fail if they are to be redriven. */
-function startWorkers(client: Client, operation: Operation) {
+function startWorkers(client: RrmqClient, operation: Operation) {
   let childRuns = 0;
   let onStart = (): void => undefined;
   const cells = client.topic(TOPICS.children);
@@ -136,7 +136,7 @@ function startWorkers(client: Client, operation: Operation) {
 
 /** Brings a parent and its children into the state before an operation, and returns the function that starts it. */
 async function prepare(
-  client: Client,
+  client: RrmqClient,
   operation: Operation,
   children: number,
 ): Promise<() => Promise<unknown>> {
@@ -197,7 +197,7 @@ async function sample(jobs: SmallJobs, rounds: number, durations: Durations): Pr
 
 /** Runs small jobs from the start of an operation until its request has ended and the cluster has no work left. */
 async function sampleDuring(
-  client: Client,
+  client: RrmqClient,
   jobs: SmallJobs,
   start: () => Promise<unknown>,
 ): Promise<Durations> {

@@ -3,12 +3,12 @@ import { DISCARDS_PER_DELIVERY_MAX, MESSAGES_PER_COMMAND_MAX } from '../../src/l
 import type { Message } from '../../src/message/message.ts';
 import { limitsOfKey } from '../../src/settings/limit-settings.ts';
 import type { BatchChoice } from '../../src/views/queue-view.ts';
-import { awaitsCancellation } from './ancestors.ts';
-import { charge, expire, mayCopyMessage } from './budget.ts';
+import { charge, discard, expire, mayCopyMessage } from './budget.ts';
 import { endTtl } from './expiry.ts';
+import { awaitsCancellation } from './flow-steps.ts';
+import { freeIdOfDiscarded } from './freed-dedup-ids.ts';
 import { reviewInUse } from './key-review.ts';
 import type { ModelMessage } from './model-message.ts';
-import { cancel } from './removing.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -56,7 +56,8 @@ function screen(
   left.discarded = message;
   left.bytes -= message.body.length;
   topic.serve(held);
-  cancel(state, topic, held);
+  discard(state, topic, held, 'cancelled');
+  freeIdOfDiscarded(state, topic, held);
   return 'look-again';
 }
 

@@ -14,7 +14,6 @@ import {
 } from '../../src/message/child-positions.ts';
 import { messageId } from '../../src/results/result.ts';
 import type { FlowState, StepPhase } from '../../src/views/job-view.ts';
-import { awaitsCancellation } from './ancestors.ts';
 import type { Delay, MessageStatus, ModelMessage } from './model-message.ts';
 import type {
   CallStep,
@@ -58,6 +57,28 @@ export const ownStepOf = (
   { flows }: ReferenceState,
   { ownFlow = 0 }: Pick<ModelMessage, 'ownFlow'>,
 ): ModelStep | undefined => flows.get(ownFlow)?.steps[0];
+
+/** Returns the step that a message is in its parent, followed by those of its ancestors, as long as they are stored. */
+export function listLineage(state: ReferenceState, held: ModelMessage): ModelStep[] {
+  const step = stepOf(state, held);
+  if (step === undefined) return [];
+  const [own] = step.flow.job ? step.flow.steps : [];
+  const isStored =
+    own && state.topics.includes(own.topic) && own.topic.find(own.held.message.sequence);
+  return isStored ? [step, ...listLineage(state, own.held)] : [step];
+}
+
+/** Returns whether a cancellation that has begun will reach a message. No history is deep enough for `ANCESTOR_READS_MAX`. */
+export const awaitsCancellation = (state: ReferenceState, held: ModelMessage): boolean =>
+  has(state, 'flowTurns') &&
+  listLineage(state, held).some((step) => {
+    const { job, steps, cancelsChildren = false } = step.flow;
+    const [own] = steps;
+    if (job === undefined || own === undefined) return false;
+    if (own.status === 'completed') return cancelsChildren;
+    if (own.status === 'removed' || !state.topics.includes(own.topic)) return true;
+    return job.forgetting?.has(step.parent ?? step) === true;
+  });
 
 export const hasMessage = ({ durable }: ModelStep): boolean =>
   ['job', 'call'].includes(durable?.kind ?? 'job');

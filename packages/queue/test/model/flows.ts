@@ -30,20 +30,13 @@ import {
   stepOf,
   trackFailures,
 } from './flow-steps.ts';
-import { runFlowTasks } from './flow-turns.ts';
 import { delayIn, statusOf } from './new-messages.ts';
 import { addNew, admitSteps } from './publishing.ts';
 import { cancel } from './removing.ts';
 import { redriveStep } from './reruns.ts';
 import { note } from './settling.ts';
 import { countUnread } from './signal-queues.ts';
-import {
-  type CallStep,
-  type ModelFlow,
-  type ModelStep,
-  type QueuedTask,
-  type ReferenceState,
-} from './state.ts';
+import type { CallStep, ModelFlow, ModelStep, QueuedTask, ReferenceState } from './state.ts';
 import { fireTimer, setClosed } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -131,7 +124,6 @@ export function cancelFlow(state: ReferenceState, command: CancelFlow): QueueRes
     flow.cancelsChildren = true;
     queueTask(state, { at: state.at, kind: 'cancel-children', step });
   }
-  if (has(state, 'durableSteps')) runFlowTasks(state);
   return { ok: true, kind: 'flow-cancelled', cancelled };
 }
 

@@ -5,6 +5,7 @@ import type { AccessCommand } from '../../src/commands/client-tokens.ts';
 import { type Command, commandFeature } from '../../src/commands/command.ts';
 import type { CreateTopic } from '../../src/commands/create-topic.ts';
 import type { DeleteTopic } from '../../src/commands/delete-topic.ts';
+import type { CancelFlow } from '../../src/commands/flows.ts';
 import type { PauseTopic } from '../../src/commands/pause-topic.ts';
 import type { PlainCommand } from '../../src/commands/plain-commands.ts';
 import type { RenewSecret } from '../../src/commands/renew-secret.ts';
@@ -39,7 +40,7 @@ import { replay } from './completing.ts';
 import { addDeadCopies, startSorting } from './dead-letters.ts';
 import { recordSteps, resumeJob } from './durable-steps.ts';
 import { appendOutput } from './emitting.ts';
-import { finishFlowTasks, runFlowTasks } from './flow-turns.ts';
+import { runFlowTasks } from './flow-turns.ts';
 import { type StoredFlows, type StoredOutputs, flowsViewOf, outputsViewOf } from './flows-view.ts';
 import { cancelFlow, endStepsOf, publishFlow, releaseTimers } from './flows.ts';
 import { describeJobData, startCounting } from './job-data.ts';
@@ -56,6 +57,7 @@ import { signal } from './signalling.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
 import { ReferenceTopic } from './topic.ts';
+import { finishFlowTasks } from './waiting-commands.ts';
 import { addChildren } from './wide-calls.ts';
 
 /**
@@ -263,7 +265,7 @@ export class ReferenceModel {
     if (command.kind === 'advance-schedules') return advanceSchedules(this.#state, command);
     if (command.kind === 'replan-schedules') return replanSchedules(this.#state, command);
     if (command.kind === 'publish-flow') return publishFlow(this.#state, command);
-    if (command.kind === 'cancel-flow') return cancelFlow(this.#state, command);
+    if (command.kind === 'cancel-flow') return this.#cancelFlow(command);
     if (command.kind === 'subscribe') return subscribe(this.#state, command);
     if (command.kind === 'unsubscribe') return unsubscribe(this.#state, command);
     if ('name' in command && command.kind !== 'signal') return onSchedule(this.#state, command);
@@ -331,6 +333,12 @@ export class ReferenceModel {
       default:
         return command satisfies never;
     }
+  }
+
+  #cancelFlow(command: CancelFlow): QueueResult {
+    const result = cancelFlow(this.#state, command);
+    if (result.ok && has(this.#state, 'durableSteps')) runFlowTasks(this.#state);
+    return result;
   }
 
   #create({ topic: name, settings = defaultTopicSettings }: CreateTopic): QueueResult {

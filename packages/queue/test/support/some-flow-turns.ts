@@ -93,9 +93,12 @@ const someReceive: fc.Arbitrary<Act> = fc
   .map(([topic, max, terms]) => ({ kind: 'receive', take: { topic, max, settle: [], ...terms } }));
 
 const someNeighbor: fc.Arbitrary<Act[]> = fc.oneof(
-  { weight: 4, arbitrary: someReceive.map((act) => [act]) },
-  { weight: 2, arbitrary: fc.constant([ADVANCE]) },
-  { weight: 2, arbitrary: fc.tuple(someTopic, someMessage).map((each) => [publish(...each)]) },
+  { weight: 4, arbitrary: someReceive.map((act): Act[] => [act]) },
+  { weight: 2, arbitrary: fc.constant<Act[]>([ADVANCE]) },
+  {
+    weight: 2,
+    arbitrary: fc.tuple(someTopic, someMessage).map((each): Act[] => [publish(...each)]),
+  },
   someTopic.chain((topic) =>
     fc.constantFrom<Act[]>(
       [run({ kind: 'pop', topic })],
