@@ -24,6 +24,7 @@ import {
   withResumes,
 } from './support/some-durable-jobs.ts';
 import { someFilteredFollowUps, someUnattendedTopics } from './support/some-filtered-follow-ups.ts';
+import { someFlowTurnHistories } from './support/some-flow-turns.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someKeyCycleHistories } from './support/some-key-cycles.ts';
 import { someMovedJobs } from './support/some-moved-jobs.ts';
@@ -169,6 +170,7 @@ describe('the machine', () => {
     ],
     ['any history with jobs that retry steps and are redriven from a step', someRetriedHistories],
     ['any history with jobs that emit output and read signal queues', someConversationHistories],
+    ['any history with flows that take turns', someFlowTurnHistories],
     ['any history with calls of many children', someWideHistories],
     ['any history with jobs that hold their keys', someHeldKeyHistories],
     ['any history with cycles of held keys and descendants that wait', someKeyCycleHistories],

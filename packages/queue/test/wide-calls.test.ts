@@ -249,7 +249,7 @@ describe('wide calls', () => {
       t.advance();
       largest = Math.max(largest, ready - t.stats('u').ready);
     }
-    expect([largest, t.stats('u').ready]).toEqual([250, 0]);
+    expect([largest, t.stats('u').ready]).toEqual([8, 0]);
     // The suspension has queued a search for deadlocks, which finds that its suspect is gone.
     t.pass(DEADLOCK_DELAY_MS).advance();
     expect(life.target.machine.inspect().flows.record.rows).toBe(0);

@@ -119,6 +119,8 @@ class RecordRestorer {
       case 'flow':
       case 'flowStep':
       case 'flowTask':
+      case 'flowBacklog':
+      case 'flowTurn':
         return this.#jobs.flowRow(record, (slot) => this.#copy(entry, slot));
       case 'jobIndex':
         return this.#jobs.indexRow(record, (slot) => this.#copy(entry, slot));
@@ -447,12 +449,16 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
       return 'jobIndex';
     case 'deadOrder':
       return 'deadRetention';
+    case 'flowBacklog':
+    case 'flowTurn':
+      return 'flowTurns';
     case 'flow':
       if ((value.searchedIn ?? value.suspectIn ?? value.unsearchedFrom) !== undefined)
         return 'completeSearches';
       if (value.awaitedRoom !== undefined) return 'awaitedRoom';
       if (value.leftOutChildren !== undefined) return 'closedCalls';
       if (value.calledIn !== undefined) return 'callingTopics';
+      if (value.cancelsChildren) return 'flowTurns';
       if ((value.children ?? value.countsAllChildren) !== undefined) return 'wideCalls';
       if (value.home !== undefined) return 'portableSteps';
       if (value.generation !== undefined) return 'stepGenerations';

@@ -6,6 +6,7 @@ import { RunningHash } from '../results/state-hash.ts';
 import { ATTEMPT, type Attempt } from '../state/jobs/attempts.ts';
 import { toCallId } from '../state/jobs/children.ts';
 import { PAGE_RECORDS_MAX, type PlacedMessage, readPage } from '../state/jobs/completed-page.ts';
+import { ownerOf } from '../state/jobs/flow-backlog.ts';
 import {
   FLOW_NUMBER_END,
   type FlowRow,
@@ -42,7 +43,7 @@ import {
 import { SEARCH_FLOW } from '../state/jobs/search-rows.ts';
 import { SearchStore } from '../state/jobs/search-store.ts';
 import { readDeadLetter } from '../state/messages/dead-letter-table.ts';
-import type { StoreRecord } from '../state/persistence/records.ts';
+import type { FlowRecord, StoreRecord } from '../state/persistence/records.ts';
 import type { Rows } from '../state/persistence/rows.ts';
 import { readDelayedRow } from '../state/timers.ts';
 import type { TopicRecord } from '../state/topics/topic-record.ts';
@@ -220,10 +221,14 @@ export class JobChecker {
     this.#context.updateIndexSum(slot, (sum) => rows.reduce(add, sum));
   }
 
-  takeFlowRecord({ kind, key, value }: StoreRecord<'flow' | 'flowStep' | 'flowTask'>): void {
+  takeFlowRecord({ kind, key, value }: FlowRecord): void {
     this.#expect('flow records', -1);
     if (kind === 'flow') return this.#takeFlow(FLOW_NUMBER_END - key.number, value);
-    if (kind === 'flowTask') return this.#takeTask({ at: key.number, number: key.sequence }, value);
+    if (kind === 'flowTurn')
+      return ensure(value.flow <= this.#context.flows.record.created, 'a turn has no flow');
+    if (kind === 'flowBacklog') ensure(key.flow === ownerOf(value), 'a task is in the wrong flow');
+    if (kind === 'flowTask' || kind === 'flowBacklog')
+      return this.#takeTask({ at: key.number, number: key.sequence }, value);
     const id = { flow: key.number, position: key.sequence };
     if (id.flow === SEARCH_FLOW) return this.#takeSearchPart(id.position, key.part);
     if (value === undefined) return this.#takeStepPart(id, key.part);

@@ -14,6 +14,7 @@ import { freeAncestors } from './deadlocks.ts';
 import { endTtl } from './expiry.ts';
 import {
   NEW_STEP,
+  awaitsCancellation,
   countAwaited,
   exceedsTotal,
   failStep,
@@ -224,7 +225,8 @@ export function resumeJob(
   if (held.status.state !== 'leased' && held.status.state !== 'dead') charge(state, topic, held);
   if (held.deliveries === parts.delivery) {
     wake(state, own);
-    if (held.status.state === 'ready' && isDeliverable(state, { topic, held })) {
+    const mayLease = !awaitsCancellation(state, held);
+    if (held.status.state === 'ready' && mayLease && isDeliverable(state, { topic, held })) {
       if (state.topics.every((each) => each.leased().length === 0)) state.steppedMs = 0;
       const { leaseMs = topic.settings.leaseMs } = command;
       grant(state, topic, held, { leaseMs, prefetched: command.prefetch === true });

@@ -45,9 +45,11 @@ export function stepOf({ flows }: ReferenceState, held: ModelMessage): ModelStep
 export const isOpen = ({ status }: ModelStep): boolean =>
   status !== 'completed' && status !== 'removed';
 
-/** Adds a task behind all tasks that are due at the same time or earlier. */
-export function queueTask(state: ReferenceState, task: FlowTask): void {
-  state.flowTasks = [...state.flowTasks, task].toSorted((a, b) => a.at - b.at);
+/** Adds one piece of work behind all tasks that are due at the same time or earlier. */
+export function queueTask(state: ReferenceState, ...tasks: FlowTask[]): void {
+  const work = { isPostponed: false };
+  const added = tasks.map((task) => ({ ...task, work }));
+  state.flowTasks = [...state.flowTasks, ...added].toSorted((a, b) => a.at - b.at);
 }
 
 /** Returns the step that stands for a durable job in its own flow. */
@@ -55,6 +57,28 @@ export const ownStepOf = (
   { flows }: ReferenceState,
   { ownFlow = 0 }: Pick<ModelMessage, 'ownFlow'>,
 ): ModelStep | undefined => flows.get(ownFlow)?.steps[0];
+
+/** Returns the step that a message is in its parent, followed by those of its ancestors, as long as they are stored. */
+export function listLineage(state: ReferenceState, held: ModelMessage): ModelStep[] {
+  const step = stepOf(state, held);
+  if (step === undefined) return [];
+  const [own] = step.flow.job ? step.flow.steps : [];
+  const isStored =
+    own && state.topics.includes(own.topic) && own.topic.find(own.held.message.sequence);
+  return isStored ? [step, ...listLineage(state, own.held)] : [step];
+}
+
+/** Returns whether a cancellation that has begun will reach a message. No history is deep enough for `ANCESTOR_READS_MAX`. */
+export const awaitsCancellation = (state: ReferenceState, held: ModelMessage): boolean =>
+  has(state, 'flowTurns') &&
+  listLineage(state, held).some((step) => {
+    const { job, steps, cancelsChildren = false } = step.flow;
+    const [own] = steps;
+    if (job === undefined || own === undefined) return false;
+    if (own.status === 'completed') return cancelsChildren;
+    if (own.status === 'removed' || !state.topics.includes(own.topic)) return true;
+    return job.forgetting?.has(step.parent ?? step) === true;
+  });
 
 export const hasMessage = ({ durable }: ModelStep): boolean =>
   ['job', 'call'].includes(durable?.kind ?? 'job');
@@ -242,8 +266,10 @@ function updateJob(state: ReferenceState, own: ModelStep, before: Status, cause?
   const [, step] = steps;
   if (step === undefined) return;
   if (job.isSuspended && !job.forgetting) queueTask(state, { at, kind: 'redrive-children', step });
-  if (!isOpen(own) && listWithChildren(own.flow).some(isOpen))
-    queueTask(state, { at, kind: 'close', step });
+  if (isOpen(own) || !listWithChildren(own.flow).some(isOpen)) return;
+  const cancelsChildren = status === 'completed' && awaitsCancellation(state, own.held);
+  if (cancelsChildren) own.flow.cancelsChildren = true;
+  queueTask(state, { at, kind: cancelsChildren ? 'cancel-children' : 'close', step });
 }
 
 const PHASES_OF_MESSAGES: Record<Status, StepPhase> = {
@@ -392,7 +418,7 @@ function deleteIfDone(state: ReferenceState, flow: ModelFlow): void {
     kind: 'delete',
     flow,
   } as const;
-  for (let left = all.length; left > 0; left -= 1) queueTask(state, task);
+  queueTask(state, ...all.map(() => task));
 }
 
 /** Reports the completion or the first failure of a step. A dependent never waits again, so later failures do not matter. */
@@ -407,7 +433,7 @@ function tellDependents(state: ReferenceState, step: ModelStep, verb: string | u
   );
   const failure = verb && `Dependency "${name}" (message ${id}) ${verb}.`;
   const position = flow.steps.indexOf(step);
-  for (const dependent of flow.steps.filter(({ after }) => after.includes(position))) {
-    queueTask(state, { at: state.at, kind: 'notify', dependent, position, failure });
-  }
+  const dependents = flow.steps.filter(({ after }) => after.includes(position));
+  const notice = { at: state.at, kind: 'notify', position, failure } as const;
+  queueTask(state, ...dependents.map((dependent) => ({ ...notice, dependent })));
 }

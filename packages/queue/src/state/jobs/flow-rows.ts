@@ -188,6 +188,8 @@ interface FlowParts extends Pick<Flow, 'generation' | 'children'> {
   readonly hasInbox?: true;
   /** Set if the job has counted its children from the start, so that it has none unless `children` is set. */
   readonly countsAllChildren?: true;
+  /** Set once the cancellation of the children of a completed job has begun. */
+  readonly cancelsChildren?: true;
   /** Number of the job's `deadChildren` that are `isUnrelatedCall`. It is absent while it is 0. */
   readonly unrelatedCalls?: number | undefined;
   /** Number of children that closed `calls` steps have not published. It is omitted while it is 0. */
@@ -402,6 +404,7 @@ export const FLOW_ROW: Layout<FlowRow> = extended<FlowCounts, FlowParts>(FLOW_CO
   { bit: 13, fields: { countsAllChildren: oneOf([true]) } },
   { bit: 14, fields: { unrelatedCalls: u32Within(1, JOB_STEPS_MAX) } },
   { bit: 15, fields: { calledIn: listOf(u32Within(1, OUTPUT_TOPICS_MAX), u64From(1)) } },
+  { bit: 17, fields: { cancelsChildren: oneOf([true]) } },
   { bit: 20, fields: { leftOutChildren: u64From(1) } },
   { bit: 21, fields: { awaitedRoom: AWAITED_ROOM } },
   { bit: 24, fields: { searchedIn: u64From(1) } },
