@@ -189,6 +189,9 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     "counts the timeout of a thread beside a blocked loop": partial(
         times_out_a_neighbor, task="threaded-neighbor", hung="blocking-child", is_excused=False
     ),
+    "counts the timeout of a coroutine that blocks the loop of a hung one": partial(
+        times_out_a_neighbor, task="blocking-neighbor", hung="slow-cleanup", is_excused=False
+    ),
     "counts a timeout that outlasts a freeze": partial(
         times_out_a_neighbor, task="patient-neighbor", hung="brief-freeze", is_excused=False
     ),

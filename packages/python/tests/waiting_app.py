@@ -119,6 +119,21 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
             await asyncio.sleep(120)
         return "result"
 
+    @jobs.task(name="slow-cleanup", timeout=TIMEOUT_SECONDS)
+    async def slow_cleanup(way: str) -> None:
+        try:
+            await asyncio.sleep(120)
+        finally:
+            note("cleanup")
+            await asyncio.sleep(120)
+
+    @jobs.task(name="blocking-neighbor", timeout=NEIGHBOR_SECONDS)
+    async def blocking_neighbor(way: str) -> str:
+        if note("neighbor") == 1:
+            await asyncio.to_thread(wait_for_file, "cleanup.started")
+            time.sleep(120)
+        return "result"
+
     @jobs.task(name="threaded-neighbor", timeout=NEIGHBOR_SECONDS)
     def threaded_neighbor(way: str) -> str:
         if note("neighbor") == 1:

@@ -125,7 +125,9 @@ class JobTimeout:
             is_held_up = task is not None and asyncio.current_task(task.get_loop()) not in (None, task)
             if seconds == math.inf or run.signal.interruption:
                 continue
-            is_blocked = run in waiting or _find_loop(run) in blocked_loops
+            # A handler that blocks the loop itself has no excuse.
+            is_stuck = _find_loop(run) in blocked_loops and task not in self._loop_tasks.values()
+            is_blocked = run in waiting or is_stuck
             is_excused = is_blocked or (was_frozen and bool(overdue))
             if is_excused:
                 _excuse(run, elapsed)
