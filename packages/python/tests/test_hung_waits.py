@@ -152,6 +152,15 @@ def runs_a_coroutine_that_could_not_start(story: Story) -> None:
     story.end()
 
 
+def forgets_the_jobs_that_have_read_another(story: Story) -> None:
+    start(story)
+    unfinished = story.topic.publish({}, delay=3600).id
+    for id in [story.enqueue("reader", unfinished) for _ in range(40)]:
+        story.wait_for(id, "completed")
+    assert story.topic.wait_for(story.enqueue("count-jobs"), timeout=TIMEOUT) < 20
+    story.end()
+
+
 SCENARIOS: dict[str, Callable[[Story], None]] = {
     **{
         f"reports a final failure to {way}": partial(reports_a_final_failure, way=way)
@@ -182,6 +191,7 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
         for way in ("call", "wait_for")
     },
     "stops the timeout of a parent that waits for a retry": stops_the_timeout_of_the_parent,
+    "forgets the jobs that have read another": forgets_the_jobs_that_have_read_another,
     "ends a cycle of two processes": ends_a_cycle_of_processes,
     "counts the timeout of a coroutine beside a hung thread": partial(
         times_out_a_neighbor, task="neighbor", hung="child", is_excused=False

@@ -2,6 +2,7 @@
 
 import asyncio
 import ctypes
+import gc
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -10,6 +11,7 @@ from typing import Any
 from kill_after_app import freeze, note, wait_for_file
 
 import rrmq
+from rrmq._messages.delivery import Delivery
 
 TIMEOUT_SECONDS = 0.5
 NEIGHBOR_SECONDS = 4
@@ -99,6 +101,15 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
             return await async_jobs.wait_for(id)
         except rrmq.JobFailed:
             return "fallback"
+
+    @jobs.task(name="reader")
+    def reader(id: str) -> None:
+        jobs.message(id)
+
+    @jobs.task(name="count-jobs")
+    def count_jobs() -> int:
+        gc.collect()
+        return sum(type(each) is Delivery for each in gc.get_objects())
 
     @jobs.task(name="crossing")
     def crossing(name: str, other: str) -> object:

@@ -272,9 +272,9 @@ class Child(Observer[Consumer]):
                 self._channel.sendall(to_line(*message))
 
     def _send_wait(self, wait: Wait) -> None:
-        if wait.call:
+        if call := wait.call:
             ends_at = None if wait.ends_at == math.inf else wait.ends_at
-            self._send("wait", wait.key, wait.call.deliveries[0].id, wait.target, ends_at)
+            self._send("wait", wait.key, call.deliveries[0].id, wait.target, ends_at)
 
     def _stop_within(self, timeout: float | None) -> None:
         self._is_stopping = True

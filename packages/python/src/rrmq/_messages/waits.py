@@ -6,9 +6,9 @@ Without this record, a job that waits for the hung one would never end.
 
 import math
 import threading
+import weakref
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass, field
 from itertools import count
 from time import monotonic
 
@@ -23,16 +23,21 @@ POLL_SLACK_SECONDS = 1.0
 _keys = count()
 
 
-@dataclass(eq=False)
 class Wait:
-    # The waiting handler, which is unknown in a thread that has not inherited its context.
-    call: HandlerCall[Delivery] | None
-    # The topic and the ID of the awaited job. Without it, the handler waits for its own children.
-    target: tuple[str, str] | None
-    ends_at: float = math.inf
-    key: int = field(default_factory=lambda: next(_keys))
-    # Whether the supervisor has found that the wait depends on a hung job.
-    is_blocked: bool = False
+    def __init__(self, call: HandlerCall[Delivery] | None, target: tuple[str, str] | None) -> None:
+        # The record of a read outlives its handler, and must not keep the job's body in memory.
+        self._call = weakref.ref(call) if call else None
+        # The topic and the ID of the awaited job. Without it, the handler waits for its own children.
+        self.target = target
+        self.ends_at = math.inf
+        self.key = next(_keys)
+        # Whether the supervisor has found that the wait depends on a hung job.
+        self.is_blocked = False
+
+    @property
+    def call(self) -> HandlerCall[Delivery] | None:
+        """The waiting handler, which is unknown in a thread that has not inherited its context."""
+        return self._call() if self._call else None
 
 
 class Waits:
