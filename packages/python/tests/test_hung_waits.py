@@ -152,6 +152,12 @@ def runs_a_coroutine_that_could_not_start(story: Story) -> None:
     story.end()
 
 
+def spares_a_job_that_has_stopped_reading(story: Story) -> None:
+    start(story)
+    assert_completed(story, story.enqueue("checker"), "result", 1)
+    story.end()
+
+
 def forgets_the_jobs_that_have_read_another(story: Story) -> None:
     start(story)
     unfinished = story.topic.publish({}, delay=3600).id
@@ -191,6 +197,7 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
         for way in ("call", "wait_for")
     },
     "stops the timeout of a parent that waits for a retry": stops_the_timeout_of_the_parent,
+    "spares a job that has stopped reading the hung one": spares_a_job_that_has_stopped_reading,
     "forgets the jobs that have read another": forgets_the_jobs_that_have_read_another,
     "ends a cycle of two processes": ends_a_cycle_of_processes,
     "counts the timeout of a coroutine beside a hung thread": partial(

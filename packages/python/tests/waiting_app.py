@@ -106,6 +106,16 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
     def reader(id: str) -> None:
         jobs.message(id)
 
+    @jobs.task(name="checker")
+    def checker() -> str:
+        """Looks at a job twice, and then does other work."""
+        id = jobs.publish({"args": ["sleep"]}, name="child", max_failures=2).id
+        jobs.message(id)
+        time.sleep(NEIGHBOR_SECONDS)
+        jobs.message(id)
+        time.sleep(NEIGHBOR_SECONDS)
+        return "result"
+
     @jobs.task(name="count-jobs")
     def count_jobs() -> int:
         gc.collect()

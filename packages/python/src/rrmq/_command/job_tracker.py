@@ -52,6 +52,8 @@ class _Wait(NamedTuple):
     job_id: str
     target: JobRef | None
     ends_at: float
+    # When the handler last read the job, if it polls instead of waiting in a call of the SDK.
+    polled_at: float | None
 
 
 class JobTracker:
@@ -98,15 +100,16 @@ class JobTracker:
         if ends_at == 0:
             self._waits.pop(key, None)
         else:
-            self._waits[key] = _Wait(job_id, target, ends_at or math.inf)
+            self._waits[key] = _Wait(job_id, target, ends_at or math.inf, monotonic() if ends_at else None)
 
     def note_blocked(self, found: Mapping[int, list[Entry]]) -> None:
-        """Takes the hung jobs that each wait depends on. The child gets time to report a final failure."""
-        now = monotonic()
-        self.blocked = {
-            key: self.blocked.get(key, now + EXIT_SECONDS) if all(each.has(FINAL) for each in hung) else 0
-            for key, hung in found.items()
-        }
+        """Takes the hung jobs that each wait depends on."""
+        previous, self.blocked = self.blocked, {}
+        for key, hung in found.items():
+            is_poll = key in self._waits and self._waits[key].polled_at is not None
+            # The child gets time to report a final failure, and a handler that only reads gets time to end.
+            is_patient = is_poll or all(each.has(FINAL) for each in hung)
+            self.blocked[key] = previous.get(key, monotonic() + EXIT_SECONDS) if is_patient else 0
 
     def list_blocking(self) -> list[Entry]:
         """Returns the hung jobs that have no outcome until the child is killed."""
@@ -265,9 +268,18 @@ class JobTracker:
         self._blocked_calls = set()
         if self.blocked and not self.needs_search:
             self.blocked = {}
-        waits = (self._waits.get(key) for key, since in self.blocked.items() if since <= self._read_at)
-        ids = {each.job_id for each in waits if each and each.ends_at > self._read_at}
+        ids = {each.job_id for each in self._list_blocked_waits()}
         self._blocked_calls = {each.call for each in self._jobs if each.id in ids and not each.has(OVERDUE)}
+
+    def _list_blocked_waits(self) -> list[_Wait]:
+        """Returns the waits that no longer delay the kill. Only a late read proves a polling loop."""
+        return [
+            wait
+            for key, since in self.blocked.items()
+            if (wait := self._waits.get(key))
+            and since <= (wait.polled_at or self._read_at)
+            and self._read_at < wait.ends_at
+        ]
 
     def _read(self, flags: int) -> None:
         # A job can appear in the roster before the message about its worker has been read.
