@@ -158,6 +158,20 @@ def spares_a_job_that_has_stopped_reading(story: Story) -> None:
     story.end()
 
 
+def bounds_the_reruns(story: Story, dedup_id: str) -> None:
+    (story.folder / "sitecustomize.py").write_text(
+        "from rrmq._command import reruns\nreruns.RELEASES_MAX = 1"
+    )
+    start(story)
+    id = story.enqueue("publisher", dedup_id)
+    if dedup_id:
+        assert story.wait_for(id, "completed")["failures"] == 0
+    else:
+        dead = story.wait_for(id, "dead")
+        assert dead["deliveries"] == 2 and "publish it in a step" in str(dead["history"])
+    story.end()
+
+
 def forgets_the_jobs_that_have_read_another(story: Story) -> None:
     start(story)
     unfinished = story.topic.publish({}, delay=3600).id
@@ -198,6 +212,8 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     },
     "stops the timeout of a parent that waits for a retry": stops_the_timeout_of_the_parent,
     "spares a job that has stopped reading the hung one": spares_a_job_that_has_stopped_reading,
+    "fails a job that publishes another hung job in each run": partial(bounds_the_reruns, dedup_id=""),
+    "releases a job for every attempt of one hung job": partial(bounds_the_reruns, dedup_id="child"),
     "forgets the jobs that have read another": forgets_the_jobs_that_have_read_another,
     "ends a cycle of two processes": ends_a_cycle_of_processes,
     "counts the timeout of a coroutine beside a hung thread": partial(

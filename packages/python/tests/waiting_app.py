@@ -102,6 +102,21 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
         except rrmq.JobFailed:
             return "fallback"
 
+    @jobs.task(name="always-hang", timeout=TIMEOUT_SECONDS)
+    def always_hang() -> None:
+        time.sleep(120)
+
+    @jobs.task(name="publisher")
+    def publisher(dedup_id: str) -> object:
+        """Publishes another job in each run, unless it has a deduplication ID."""
+        options: dict[str, Any] = (
+            {"dedup_id": dedup_id, "max_failures": 3} if dedup_id else {"key": "key", "max_failures": 1}
+        )
+        try:
+            return jobs.publish_and_wait({"args": []}, name="always-hang", **options)
+        except rrmq.JobFailed:
+            return "fallback"
+
     @jobs.task(name="reader")
     def reader(id: str) -> None:
         jobs.message(id)

@@ -17,6 +17,7 @@ from .._handlers.reports import describe_job
 from .._handlers.settlements import Kind
 from .leases import WorkerClient, extend_leases, settle_leases
 from .protocol import BEAT_SECONDS, EXIT_SECONDS, JobRef
+from .reruns import REASON, Reruns
 from .roster import (
     FAILED,
     FINAL,
@@ -74,6 +75,8 @@ class JobTracker:
         self.blocked: dict[int, float] = {}
         # The calls of the handlers that have such a wait.
         self._blocked_calls: set[object] = set()
+        # The waiting jobs that the kill fails, because they have run again too often.
+        self._exhausted: set[JobRef] = set()
         roster.beat()
 
     @property
@@ -132,6 +135,14 @@ class JobTracker:
 
     def refer_to(self, job: Entry) -> JobRef:
         return self.workers[job.worker].topic, job.id
+
+    def count_reruns(self, reruns: Reruns) -> None:
+        """Counts the waits that a kill is about to end. A durable call is recorded, so it is not repeated."""
+        waits = self._list_blocked_waits()
+        for job in map(self.refer_to, self._jobs):
+            targets = {each.target for each in waits if each.target and each.job_id == job[1]}
+            if targets and not reruns.admit(job, targets):
+                self._exhausted.add(job)
 
     def read_remains(self) -> None:
         """Reads every job of a child that has exited."""
@@ -209,7 +220,13 @@ class JobTracker:
         """Returns the label of each other job that a kill has interrupted, and whether it is released."""
         tokens = {each.token for each in culprits}
         others = (each for each in self._jobs if each.has(STARTED) and each.token not in tokens)
-        return [(self.describe(each), each.has(LEASED) and not each.has(FAILED)) for each in others]
+        return [
+            (
+                self.describe(each),
+                each.has(LEASED) and not (each.has(FAILED) or self.refer_to(each) in self._exhausted),
+            )
+            for each in others
+        ]
 
     def keep_leases(self) -> None:
         """Extends the leases of a frozen child, and those of hung handlers, whose worker may have stopped."""
@@ -245,6 +262,8 @@ class JobTracker:
                 failures[job] = (job.limit.kind, job.limit.reason)
             elif is_culprit:
                 failures[job] = ("nack", hard_reason)
+            elif self.refer_to(job) in self._exhausted:
+                failures[job] = ("nack", REASON)
             elif releases or not job.has(STARTED):
                 released.append(job)
         await settle_leases(self.workers, failures, released)

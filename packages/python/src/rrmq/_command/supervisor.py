@@ -12,6 +12,7 @@ from .._common.log import log
 from .blocked_waits import track_blocked_waits
 from .child_process import TICK_SECONDS, ChildProcess
 from .protocol import EXIT_SECONDS, RELOADED, SETUP_FAILED, WORKER_REFUSED, Settings
+from .reruns import Reruns
 from .roster import CANCELED, OVERDUE, Entry
 
 # The pause before a restart doubles with each crash, and starts again after a process has lived this long.
@@ -58,6 +59,7 @@ class Supervisor:
         self._processes: set[ChildProcess] = set()
         self._searches: dict[ChildProcess, asyncio.Task[None]] = {}
         self._suspects: deque[str] = deque(maxlen=SUSPECTS_MAX)
+        self._reruns = Reruns()
         self._is_stopping = False
         self._kill_at = math.inf
         self._code = 0
@@ -137,6 +139,7 @@ class Supervisor:
                 process.send("blocked", blocked)
             hung = jobs.list_hung()
             if jobs.is_kill_due(has_stopped=process.has_stopped):
+                jobs.count_reruns(self._reruns)
                 return await self._end_hung(process, hung)
             if late := jobs.find_hard_timeout():
                 return await self._end_late(process, late, is_hard=True)
