@@ -5,11 +5,15 @@ import subprocess
 import time
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 from kill_after_app import note, wait_for_file
 
 import rrmq
+from rrmq._platform.service_stop import SIGNAL_SECONDS
+
+MIRRORS = 12
 
 # Like ffmpeg, the program handles the signal and exits with an error.
 SCRIPT = """
@@ -48,12 +52,19 @@ def fail_alone(job: rrmq.Job[str]) -> None:
     raise ValueError("The handler has failed.")
 
 
+def try_mirrors(job: rrmq.Job[str]) -> None:
+    for index in range(MIRRORS):
+        with suppress(Exception):
+            job.step(f"mirror-{index}", lambda: subprocess.run("false", check=True))
+
+
 WORK: dict[str, Callable[[rrmq.Job[str]], object]] = {
     "run": lambda job: convert(),
     "step": lambda job: job.step("convert", convert),
     "pool": use_pool,
     "reject": reject,
     "alone": fail_alone,
+    "mirrors": try_mirrors,
 }
 
 
@@ -89,6 +100,10 @@ def note_failure(*_: Any) -> None:
 
 def start(urls: str, topic: str) -> rrmq.Worker:
     return rrmq.connect(urls).topic(topic).start(handle, on_failed=note_failure)
+
+
+def start_timed(urls: str, topic: str) -> rrmq.Worker:
+    return rrmq.connect(urls).topic(topic).start(handle, job_timeout=(MIRRORS - 1) * SIGNAL_SECONDS)
 
 
 async def start_async(urls: str, topic: str) -> rrmq.AsyncWorker:

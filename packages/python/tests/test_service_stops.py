@@ -94,6 +94,13 @@ def counts_a_failure(story: Story, body: str, stop: Callable[[Story], None] | No
     assert "crash" not in (story.finish(0) if stop else story.end())
 
 
+def excuses_the_wait_for_a_signal(story: Story) -> None:
+    id = story.topic.publish("mirrors", max_failures=1).id
+    story.start("service_app:start_timed")
+    assert story.wait_for(id, "completed")["deliveries"] == 1
+    story.end()
+
+
 SCENARIOS: dict[str, Callable[[Story], None]] = {
     **{
         f"counts a crash for {text}": partial(counts_a_crash, function=function, body=body)
@@ -123,6 +130,7 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     "counts a failure after a signal to the command alone": partial(
         counts_a_failure, body="run", stop=lambda story: story.process.terminate()
     ),
+    "does not count the wait for a signal toward the timeout": excuses_the_wait_for_a_signal,
     "counts a failure after Ctrl-C": partial(
         counts_a_failure, body="run", stop=lambda story: os.killpg(story.process.pid, signal.SIGINT)
     ),

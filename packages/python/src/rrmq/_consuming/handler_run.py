@@ -170,6 +170,11 @@ class HandlerRun(HandlerCall[Delivery]):
             for each in self.deliveries:
                 self._parts.observer.note_excused(each, seconds)
 
+    def extend_timeout(self, seconds: float) -> None:
+        """Moves both deadlines by a delay that the worker itself causes."""
+        self.count_from(self.started_at + seconds)
+        self._parts.observer.note_excused(self.deliveries[0], seconds)
+
     def note_nested_wait(self, *, is_waiting: bool) -> None:
         """Stops or restarts the hard timeout of a run that keeps its slot while a step function waits."""
         if is_waiting != self.is_in_nested_wait:
