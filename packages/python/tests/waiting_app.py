@@ -2,6 +2,7 @@
 
 import asyncio
 import ctypes
+import gc
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -10,6 +11,7 @@ from typing import Any
 from kill_after_app import freeze, note, wait_for_file
 
 import rrmq
+from rrmq._messages.delivery import Delivery
 
 TIMEOUT_SECONDS = 0.5
 NEIGHBOR_SECONDS = 4
@@ -100,6 +102,40 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
         except rrmq.JobFailed:
             return "fallback"
 
+    @jobs.task(name="always-hang", timeout=TIMEOUT_SECONDS)
+    def always_hang() -> None:
+        time.sleep(120)
+
+    @jobs.task(name="publisher")
+    def publisher(dedup_id: str) -> object:
+        """Publishes another job in each run, unless it has a deduplication ID."""
+        options: dict[str, Any] = (
+            {"dedup_id": dedup_id, "max_failures": 3} if dedup_id else {"key": "key", "max_failures": 1}
+        )
+        try:
+            return jobs.publish_and_wait({"args": []}, name="always-hang", **options)
+        except rrmq.JobFailed:
+            return "fallback"
+
+    @jobs.task(name="reader")
+    def reader(id: str) -> None:
+        jobs.message(id)
+
+    @jobs.task(name="checker")
+    def checker() -> str:
+        """Looks at a job twice, and then does other work."""
+        id = jobs.publish({"args": ["sleep"]}, name="child", max_failures=2).id
+        jobs.message(id)
+        time.sleep(NEIGHBOR_SECONDS)
+        jobs.message(id)
+        time.sleep(NEIGHBOR_SECONDS)
+        return "result"
+
+    @jobs.task(name="count-jobs")
+    def count_jobs() -> int:
+        gc.collect()
+        return sum(type(each) is Delivery for each in gc.get_objects())
+
     @jobs.task(name="crossing")
     def crossing(name: str, other: str) -> object:
         note(name)
@@ -117,6 +153,21 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
     async def neighbor(way: str) -> str:
         if note("neighbor") == 1:
             await asyncio.sleep(120)
+        return "result"
+
+    @jobs.task(name="slow-cleanup", timeout=TIMEOUT_SECONDS)
+    async def slow_cleanup(way: str) -> None:
+        try:
+            await asyncio.sleep(120)
+        finally:
+            note("cleanup")
+            await asyncio.sleep(120)
+
+    @jobs.task(name="blocking-neighbor", timeout=NEIGHBOR_SECONDS)
+    async def blocking_neighbor(way: str) -> str:
+        if note("neighbor") == 1:
+            await asyncio.to_thread(wait_for_file, "cleanup.started")
+            time.sleep(120)
         return "result"
 
     @jobs.task(name="threaded-neighbor", timeout=NEIGHBOR_SECONDS)

@@ -17,6 +17,7 @@ from .._handlers.reports import describe_job
 from .._handlers.settlements import Kind
 from .leases import WorkerClient, extend_leases, settle_leases
 from .protocol import BEAT_SECONDS, EXIT_SECONDS, JobRef
+from .reruns import REASON, Reruns
 from .roster import (
     FAILED,
     FINAL,
@@ -52,6 +53,8 @@ class _Wait(NamedTuple):
     job_id: str
     target: JobRef | None
     ends_at: float
+    # When the handler last read the job, if it polls instead of waiting in a call of the SDK.
+    polled_at: float | None
 
 
 class JobTracker:
@@ -72,6 +75,8 @@ class JobTracker:
         self.blocked: dict[int, float] = {}
         # The calls of the handlers that have such a wait.
         self._blocked_calls: set[object] = set()
+        # The waiting jobs that the kill fails, because they have run again too often.
+        self._exhausted: set[JobRef] = set()
         roster.beat()
 
     @property
@@ -98,15 +103,16 @@ class JobTracker:
         if ends_at == 0:
             self._waits.pop(key, None)
         else:
-            self._waits[key] = _Wait(job_id, target, ends_at or math.inf)
+            self._waits[key] = _Wait(job_id, target, ends_at or math.inf, monotonic() if ends_at else None)
 
     def note_blocked(self, found: Mapping[int, list[Entry]]) -> None:
-        """Takes the hung jobs that each wait depends on. The child gets time to report a final failure."""
-        now = monotonic()
-        self.blocked = {
-            key: self.blocked.get(key, now + EXIT_SECONDS) if all(each.has(FINAL) for each in hung) else 0
-            for key, hung in found.items()
-        }
+        """Takes the hung jobs that each wait depends on."""
+        previous, self.blocked = self.blocked, {}
+        for key, hung in found.items():
+            is_poll = key in self._waits and self._waits[key].polled_at is not None
+            # The child gets time to report a final failure, and a handler that only reads gets time to end.
+            is_patient = is_poll or all(each.has(FINAL) for each in hung)
+            self.blocked[key] = previous.get(key, monotonic() + EXIT_SECONDS) if is_patient else 0
 
     def list_blocking(self) -> list[Entry]:
         """Returns the hung jobs that have no outcome until the child is killed."""
@@ -129,6 +135,14 @@ class JobTracker:
 
     def refer_to(self, job: Entry) -> JobRef:
         return self.workers[job.worker].topic, job.id
+
+    def count_reruns(self, reruns: Reruns) -> None:
+        """Counts the waits that a kill is about to end. A durable call is recorded, so it is not repeated."""
+        waits = self._list_blocked_waits()
+        for job in map(self.refer_to, self._jobs):
+            targets = {each.target for each in waits if each.target and each.job_id == job[1]}
+            if targets and not reruns.admit(job, targets):
+                self._exhausted.add(job)
 
     def read_remains(self) -> None:
         """Reads every job of a child that has exited."""
@@ -206,7 +220,13 @@ class JobTracker:
         """Returns the label of each other job that a kill has interrupted, and whether it is released."""
         tokens = {each.token for each in culprits}
         others = (each for each in self._jobs if each.has(STARTED) and each.token not in tokens)
-        return [(self.describe(each), each.has(LEASED) and not each.has(FAILED)) for each in others]
+        return [
+            (
+                self.describe(each),
+                each.has(LEASED) and not (each.has(FAILED) or self.refer_to(each) in self._exhausted),
+            )
+            for each in others
+        ]
 
     def keep_leases(self) -> None:
         """Extends the leases of a frozen child, and those of hung handlers, whose worker may have stopped."""
@@ -242,6 +262,8 @@ class JobTracker:
                 failures[job] = (job.limit.kind, job.limit.reason)
             elif is_culprit:
                 failures[job] = ("nack", hard_reason)
+            elif self.refer_to(job) in self._exhausted:
+                failures[job] = ("nack", REASON)
             elif releases or not job.has(STARTED):
                 released.append(job)
         await settle_leases(self.workers, failures, released)
@@ -265,9 +287,18 @@ class JobTracker:
         self._blocked_calls = set()
         if self.blocked and not self.needs_search:
             self.blocked = {}
-        waits = (self._waits.get(key) for key, since in self.blocked.items() if since <= self._read_at)
-        ids = {each.job_id for each in waits if each and each.ends_at > self._read_at}
+        ids = {each.job_id for each in self._list_blocked_waits()}
         self._blocked_calls = {each.call for each in self._jobs if each.id in ids and not each.has(OVERDUE)}
+
+    def _list_blocked_waits(self) -> list[_Wait]:
+        """Returns the waits that no longer delay the kill. Only a late read proves a polling loop."""
+        return [
+            wait
+            for key, since in self.blocked.items()
+            if (wait := self._waits.get(key))
+            and since <= (wait.polled_at or self._read_at)
+            and self._read_at < wait.ends_at
+        ]
 
     def _read(self, flags: int) -> None:
         # A job can appear in the roster before the message about its worker has been read.
