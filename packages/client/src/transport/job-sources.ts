@@ -27,6 +27,8 @@ export class JobSources {
   observe(path: string, { status, url, headers: fields }: RawReply): RrmqError | undefined {
     const founding = fields[FOUNDING];
     if (typeof founding !== 'string') return undefined;
+    // A consumer with shared slots receives only once this request has reported a job.
+    if (path === '/v1/ready' && status === 200) this.#newest ??= founding;
     const [, topic, kind] = WORKER_PATH.exec(path) ?? [];
     if (topic === undefined) return undefined;
     // A paused topic responds with status 409, which also shows that the cluster has the topic.

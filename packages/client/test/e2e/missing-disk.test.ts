@@ -17,15 +17,16 @@ const WORKERS = {
     '--input-type=module',
     '--eval',
     `import { once } from 'node:events';
-    import { connect } from '${new URL('../../dist/index.js', import.meta.url).href}';
-    const { URL, TOKEN } = process.env;
+    import { SharedSlots, connect } from '${new URL('../../dist/index.js', import.meta.url).href}';
+    const { URL, TOKEN, SLOTS } = process.env;
     const handle = async ({ body, signal }) => {
       console.log('started', body);
       if (body === 'slow') await once(process.stdin, 'data');
       console.log(signal.aborted ? 'aborted' : 'finished', body);
     };
     const topic = connect(URL, { timeoutMs: ${PATIENCE_MS}, token: TOKEN || undefined }).topic('emails');
-    const worker = topic.consume(handle, { concurrency: 2, onDead: () => undefined });
+    const options = SLOTS ? { slots: new SharedSlots(2) } : { onDead: () => undefined };
+    const worker = topic.consume(handle, { concurrency: 2, ...options });
     await worker.done.catch(({ code }) => console.log('ended', code));`,
   ],
   Python: [
@@ -38,8 +39,9 @@ def handle(job):
         sys.stdin.readline()
     print(("aborted " if job.cancelled else "finished ") + job.body)
 topic = rrmq.connect(os.environ["URL"], token=os.environ["TOKEN"]).topic("emails")
+options = {"slots": rrmq.SharedSlots(2)} if os.environ["SLOTS"] else {"on_dead": lambda job: None}
 try:
-    topic.consume(handle, concurrency=2, on_dead=lambda job: None)
+    topic.consume(handle, concurrency=2, **options)
 except rrmq.RrmqError as error:
     print("ended " + error.code)`,
   ],
@@ -50,9 +52,9 @@ const SDKS =
     ? (['TypeScript', 'Python'] as const)
     : (['TypeScript'] as const);
 
-function startWorker(sdk: keyof typeof WORKERS, url: string, token = '') {
+function startWorker(sdk: keyof typeof WORKERS, url: string, token = '', slots = '') {
   const [command, ...args] = WORKERS[sdk];
-  const env = { ...process.env, PYTHONPATH: PYTHON_PATH, URL: url, TOKEN: token };
+  const env = { ...process.env, PYTHONPATH: PYTHON_PATH, URL: url, TOKEN: token, SLOTS: slots };
   const child = spawn(command, args, { env });
   const exited = once(child, 'exit');
   let output = '';
@@ -113,5 +115,22 @@ describe.each(SDKS)('a worker in %s', (sdk) => {
 
     await (token ? client.tokens.delete(token.id) : client.topics.delete('emails'));
     await worker.printed(`ended ${code}`);
+  });
+
+  it('outlasts the other cluster with shared slots, even before its first job', async () => {
+    await using cluster = await TestCluster.start(1);
+    await using client = connect(cluster.urls, { timeoutMs: PATIENCE_MS });
+    await client.topics.create('emails');
+    await using worker = startWorker(sdk, cluster.url(0), '', 'shared');
+    await until('the worker waits', async () => {
+      const metrics = await (await fetch(`${cluster.url(0)}/metrics`)).text();
+      const [, count] = /requests_total\{[^}]*"waitForTopics"[^}]*\} (\d+)/.exec(metrics) ?? [];
+      return Number(count) > 0;
+    });
+    await restart(cluster, ['--data-dir', cluster.folder.file('mount-point')]);
+    await worker.printed('is not the cluster that this client has received jobs from');
+    await restart(cluster);
+    await client.topic('emails').publish('next');
+    await worker.printed('finished next');
   });
 });

@@ -1,4 +1,5 @@
 import { RECEIVE_WAIT_MS_DEFAULT } from '@rrmq/contract';
+import { foundingHead } from '../../node/founding.ts';
 import { jsonReply } from '../../replies/reply.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
@@ -31,7 +32,7 @@ export function waitForTopics(call: Call, input: Input<'waitForTopics'>): MaybeR
       available,
     }));
     const ready = [...forbidden, ...found].toSorted((a, b) => a.index - b.index);
-    return call.respond(call.recheckAccess() ?? jsonReply(200, { ready }));
+    return call.respond(call.recheckAccess() ?? jsonReply(200, { ready }, foundingHead(call.node)));
   });
   const unwatch = openCalls.add(request, (why) => call.respond(why));
   call.onDone(() => {

@@ -33,6 +33,9 @@ class JobSources:
         An urgent request comes from a worker, whatever its path is.
         """
         founding = response.headers.get("Rrmq-Founding")
+        # A worker with shared slots receives only once this request has reported a job.
+        if founding and request.path == "/v1/ready" and response.status == 200:
+            self._newest = self._newest or founding
         if not founding or not (match := _PATH.match(request.path)):
             return None
         topic, kind = match.groups()
