@@ -35,7 +35,7 @@ export class JobSources {
     if (kind === 'receive' && (status === 200 || status === 409)) this.#note(topic, founding);
     const source = this.#foundings.get(topic) ?? this.#newest ?? founding;
     if (source === founding || !REFUSALS.includes(status)) return undefined;
-    const text = `${url} responded with status ${status}, but is not the cluster that this client has received jobs from. Check that the server has its data directory. If you have replaced the cluster on purpose, restart this worker.`;
+    const text = `${url} is not the cluster that this client has received jobs from. Check that it has its data directory. If you have replaced the cluster, restart this worker.`;
     const details = { outcome: 'none', retryable: true, status, url } as const;
     return new RrmqError(text, { ...details, code: 'other-cluster' });
   }

@@ -48,9 +48,8 @@ class JobSources:
         if source == founding or not (kind or is_urgent) or response.status not in _REFUSALS:
             return None
         return RrmqError(
-            f"{request.address.authority} responded with status {response.status}, but is not the cluster "
-            "that this client has received jobs from. Check that the server has its data directory. "
-            "If you have replaced the cluster on purpose, restart this worker.",
+            f"{request.address.authority} is not the cluster that this client has received jobs from. "
+            "Check that it has its data directory. If you have replaced the cluster, restart this worker.",
             "other-cluster",
             retryable=True,
         )
