@@ -8,10 +8,12 @@ const INTERNAL = /^(?:consuming|handlers|output|publishing|steps|transport|waiti
 /** Matches the name in the declaration of a member of a class or an interface. */
 const DECLARATION = /(?<=^ {2}(?:async |get |static )?|readonly )[a-z]\w+(?=\??[(:;< ])/gm;
 const COMMENT = /^\s*(?:\/\/|\/?\*).*$/gm;
+/** Matches a line that is one string with a space, as the description of a field is. Its words name no member. */
+const PROSE = /^\s*(?:\w+: )?'[^'\n]* [^'\n]*',?$/gm;
 const WORD = /\w+/g;
 const WORD_WITHOUT_DOT = /(?<![\w.])\w+/g;
-/** Matches a type that lists members, whose quoted names do not exist at run time. */
-const MEMBER_LIST = /\b(?:Pick|Omit)<(?:[^<>]|<[^<>]*>)*>/g;
+/** Matches a type that selects members, whose quoted names do not exist at run time. */
+const MEMBER_LIST = /\b(?:Pick|Omit)<(?:[^<>]|<[^<>]*>)*>|\b[A-Z][a-z]\w*(?:<\w+>)?\['\w+'\]/g;
 const QUOTED_WORD = /(?<=['"`])\w+(?=['"`])/g;
 
 function readSources(folder: string): [path: string, code: string][] {
@@ -48,7 +50,11 @@ export function findInternalMembers(sdkFolder: string, peerFolders: readonly str
   const keep = (code: string, pattern: RegExp): void => {
     for (const [word] of code.matchAll(pattern)) kept.add(word);
   };
-  for (const [, code] of peerFolders.flatMap(readSources)) keep(code, WORD);
+  for (const [, code] of peerFolders.flatMap(readSources))
+    keep(
+      code.replaceAll(PROSE, (line) => line.slice(0, line.indexOf("'"))),
+      WORD,
+    );
   for (const [path, code] of readSources(sdkFolder)) {
     keep(code.replaceAll(MEMBER_LIST, ''), QUOTED_WORD);
     // A registered symbol leads to objects that other packages or other copies of the SDK use.

@@ -155,8 +155,26 @@ export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toSh
 export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);
 export const problemShape: Shape = toShape(problemSchema);
 
+/** The endpoints that the web build never calls. A test checks that the build does not name them. */
+export const NOT_ON_WEB: readonly string[] = [
+  'clusterEvents',
+  'exportAllTopics',
+  'exportMessages',
+  'getCaller',
+  'getNode',
+  'getOpenApi',
+  'restoreBackup',
+  'resumeRestored',
+  'saveBackup',
+  'streamMessages',
+] satisfies V1EndpointName[];
+
 // The web build has room only for the names of the required fields and of the error codes.
-export const webRoutes: Routes<V1EndpointName, string[]> = summarize(v1Endpoints, listRequired);
+export const webRoutes = Object.fromEntries(
+  Object.entries(summarize(v1Endpoints, listRequired)).filter(
+    ([name]) => !NOT_ON_WEB.includes(name),
+  ),
+) as Routes<V1EndpointName, string[]>;
 export const webRootRoutes: Routes<EndpointName, string[]> = summarize(endpoints, listRequired);
 export const problemFields: readonly string[] = listRequired(problemSchema);
 export const problemCodes: readonly string[] = Object.keys(problems);

@@ -2,9 +2,7 @@
 import { emitWarning } from '../platform/runtime.ts';
 import { storedFields } from './api-summary.computed.ts';
 import { type RrmqError, invalidCall } from './error.ts';
-
-/** Option names that a method lacks, separated by spaces, and the advice for those names. */
-export type Unsupported = readonly [names: string, advice: string];
+import { ADVICE, ALIASES, type Unsupported } from './foreign-options.ts';
 
 export interface OptionRules {
   readonly known: Readonly<Record<string, true>>;
@@ -19,97 +17,6 @@ export interface OptionRules {
   /** Replaces the error code `invalid-parameter` for a method whose options are the body of its request. */
   readonly code?: 'invalid-body';
 }
-
-/** What other queues and common guesses call each option. Case, separators and time units do not matter. */
-export const ALIASES: Readonly<Record<string, string>> = {
-  key: 'group groupId groupKey messageGroupId orderingKey partitionKey sessionId',
-  priority: 'prio',
-  delayMs: 'after countdown deliverAfter retryAfter retryDelay runAfter startAfter',
-  deliverAt:
-    'at delayUntil eta notBefore processAt runAt scheduleAt scheduledAt scheduledFor sendAt startAt',
-  ttlMs: 'expiration expire expiresAt expiresIn expiry retention timeToLive',
-  dedupId: `debounce dedup dedupKey dedupeKey deduplication deduplicationId idempotencyKey jobId jobKey
-    messageDeduplicationId messageId msgId singletonKey uniqueKey`,
-  attributes: 'attrs headers messageAttributes meta metadata properties',
-  contentType: 'mimeType',
-  maxFailures: 'attempts maxAttempts maxRetries retries retryLimit',
-  maxCrashes: 'maxStalledCount',
-  backoff: 'retryBackoff',
-  after: 'dependencies dependsOn deps needs',
-  runAnyway: 'ignoreDependencyOnFailure',
-  result: 'output returnValue',
-  publish: 'followUps messages',
-  idempotencyKey: 'flowId',
-  leaseMs: 'ackDeadline ackWait lockDuration visibilityTimeout',
-  jobTimeoutMs: 'handlerTimeout timeout',
-  ordered: 'fifo order ordering',
-  schema: 'validate validator',
-  dryRun: 'dry preview',
-  ifMatch: 'etag version',
-  only: 'publishing receiving',
-  both: 'all',
-  to: 'target',
-  copyDeadTo: 'deadLetter',
-  concurrency: 'localConcurrency teamConcurrency teamSize',
-  max: 'batchSize count limit maxMessages maxNumberOfMessages',
-  maxSize: 'batchSize max maxBatchSize maxMessages size',
-  waitMs: 'waitTime',
-  maxWaitMs: 'linger maxBatchTimeout wait',
-  prefetch: 'prefetchCount',
-  signal: 'abortSignal',
-  state: 'status',
-};
-
-/**
- * Advice for names whose meaning differs from that of the closest option. The first row applies whose names match, and
- * whose option the method has.
- */
-const ADVICE: readonly (readonly [names: string, option: string, advice: string])[] = [
-  [
-    'debounce jobKey',
-    'dedupUntil',
-    "Pass the ID as dedupId with dedupUntil: 'started' and onDuplicate: 'replace'. Set the quiet period with delayMs.",
-  ],
-  [
-    'singletonKey',
-    'dedupUntil',
-    "To run one job at a time, use key. To keep one waiting job, use dedupId with dedupUntil: 'started'.",
-  ],
-  [
-    'deduplication jobId uniqueKey',
-    'dedupUntil',
-    "Use dedupId with dedupUntil: 'finished'. A dedupId alone also drops new jobs after the first one has ended.",
-  ],
-  [
-    'debounce deduplication jobId jobKey singletonKey uniqueKey',
-    'dedupId',
-    'The closest option is dedupId, but it also drops duplicates after the first job has ended.',
-  ],
-  [
-    'maxRetries retries retryLimit',
-    'maxFailures',
-    'Use maxFailures and add 1, because it also counts the first attempt.',
-  ],
-  ['maxStalledCount', 'maxCrashes', 'Use maxCrashes and add 1.'],
-  [
-    'maxCrashes maxStalledCount',
-    'prefetch',
-    'Set maxCrashes on the topic or on each message. It equals maxStalledCount plus 1.',
-  ],
-  ['retryDelay retryBackoff', 'backoff', 'Set retry delays with backoff: { initialMs, maxMs }.'],
-  [
-    'expire timeout jobTimeout',
-    'ttlMs',
-    'To limit an attempt, pass jobTimeoutMs to consume(). To give up on a job that waits too long, use ttlMs.',
-  ],
-  [
-    'retention',
-    'priority',
-    "To keep completed jobs, set the topic's retention. To give up on a job that waits too long, use ttlMs.",
-  ],
-  ['prio', 'priority', 'Use priority, from 0 to 9. Higher numbers run first.'],
-  ['batch batchSize', 'maxSize', 'Use maxSize.'],
-];
 
 const warned = new Set<string>();
 

@@ -1,0 +1,9 @@
+/** The web build has no room for the option names of other queues. Its errors list the valid options instead. */
+export const ALIASES = {};
+export const ADVICE = [];
+export const FOREIGN_JOB_OPTIONS = [];
+export const FOREIGN_CONSUMER_OPTIONS = [];
+export const withAliases = (names: string): string => names;
+
+const NO_ADVICE = ['', undefined];
+export { NO_ADVICE as DEFAULT_JOB_OPTIONS, NO_ADVICE as PREFIX, NO_ADVICE as SELECTION };
