@@ -70,7 +70,7 @@ it('a running job that keeps its key while its child waits for a signal is diagn
   for (const body of [1, 2]) await t.publish({ body, key: 'k' });
   const head = { 'RRMQ-Worker': 'w1' };
   const token = await t.lease('orders', head);
-  await t.record(token, [CALL], {}, head);
+  await t.record(token, [{ ...CALL, within: 'checkout' }], {}, head);
   const diagnose = () => t.get('topics/orders/messages/1-2/diagnosis');
   expect(await diagnose()).toMatchObject({ cause: 'dominant-key' });
   const wait = { token: await t.lease('mails'), steps: [SIGNAL], suspend: true };
@@ -84,6 +84,16 @@ it('a running job that keeps its key while its child waits for a signal is diagn
   expect((await t.get('problems'))['problems']).toContainEqual(
     expect.objectContaining({ kind: 'job-stuck', messageId: '1-1', advice }),
   );
+});
+
+it('nobody is advised to cancel a running job that will free its key when it is suspended', async () => {
+  await using t = await JobCalls.start();
+  for (const body of [1, 2]) await t.publish({ body, key: 'k' });
+  await t.record(await t.lease('orders'), [CALL]);
+  const wait = { token: await t.lease('mails'), steps: [SIGNAL], suspend: true };
+  await t.ok('POST', 'topics/mails/steps', wait);
+  const diagnosis = await t.get('topics/orders/messages/1-2/diagnosis');
+  expect(diagnosis).toMatchObject({ cause: 'dominant-key' });
 });
 
 describe('the key of a debounced job', () => {

@@ -1,4 +1,4 @@
-// A running job cannot free its key, so the server can only report that its descendant may be waiting for the key's next job.
+// A job cannot free its key inside a step function, so the server can only report that its descendant may be waiting for the key's next job.
 import type { QueueView } from '@rrmq/queue';
 import { isChildPosition, toCallPosition } from '@rrmq/queue/internal';
 
@@ -8,7 +8,7 @@ const READS_MAX = 2000;
 export const CALL_OUTSIDE_STEPS =
   'If a later job with the same key is meant to send that signal, neither job can finish. Cancel the running job, and make its handler call the child outside a step function, so that the job frees its key while it waits.';
 
-/** Returns whether a running job keeps ready jobs of its key waiting, while a descendant waits for a signal. */
+/** Returns whether a running job keeps ready jobs of its key waiting, while one of its step functions depends on a descendant's signal. */
 export function mayBlockSender(queue: QueueView, topic: string, sequence: number): boolean {
   const { message, ownFlow } = queue.message(topic, sequence) ?? {};
   if (message?.key === undefined || ownFlow === undefined) return false;
@@ -24,9 +24,15 @@ function hasWaitingDescendant(queue: QueueView, root: number): boolean {
       const step = queue.relations.step({ flow, position });
       if (step === undefined && !isChildPosition(position)) break;
       const isLive = step?.status === 'live';
+      const isOwnStep = isLive && !isChildPosition(position);
+      const durable = isOwnStep ? queue.flows.step(flow, position)?.durable : undefined;
+      // A call outside step functions lets the job be suspended, which frees its key.
+      if (flow === root && !isChildPosition(position) && durable?.within === undefined) {
+        position += 1;
+        continue;
+      }
+      if (flow !== root && durable?.kind === 'signal') return true;
       if (isLive && step.isChild && step.ownFlow !== undefined) flows.push(step.ownFlow);
-      const mayBeWait = isLive && !step.isChild && flow !== root;
-      if (mayBeWait && queue.flows.step(flow, position)?.durable?.kind === 'signal') return true;
       position = step?.nextPosition ?? toCallPosition(position) + 1;
     }
   }
