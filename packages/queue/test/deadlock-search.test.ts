@@ -233,6 +233,44 @@ describe('a search for a deadlock', () => {
     expect(listFreed(t)).toEqual(['a']);
   });
 
+  it('finds a cycle through a child that an earlier call publishes after the search', async () => {
+    const { t } = await start(['a', 'b']);
+    const children = { topic: 't', total: 2, settle: false, largestBytes: 0 };
+    const addChild = (from: number, key: string): void => {
+      const page = { topic: 't', token: t.delivery('a').token, step: 'partial', to: 't', from };
+      const messages = [{ contentType: '', body: 'child', key }];
+      assert(t.run({ kind: 'add-children', ...page, messages }).ok);
+    };
+    t.record('b', [call('back', { key: 'a' }, 't')], SUSPEND);
+    t.record('a', [{ kind: 'calls', name: 'partial', children }]);
+    addChild(0, 'follower');
+    fanOut(t, 'a', followers(500));
+    finishSearch(t);
+    resume(t, 'a');
+    addChild(1, 'b');
+    t.record('a', [], SUSPEND);
+    finishSearch(t);
+    expect(listFreed(t)).toEqual(['a']);
+  });
+
+  it('finds a cycle through a call that takes the position of a forgotten fan-out', async () => {
+    const { t } = await start(['a', 'b']);
+    t.record('b', [call('back', { key: 'a' }, 't')], SUSPEND);
+    t.record('a', [call('middle', {}, 't')], SUSPEND);
+    t.receive();
+    fanOut(t, 'middle', followers(500));
+    resume(t, 'middle');
+    const sequences = [t.message('middle').message.sequence];
+    t.reject('middle');
+    assert(t.run({ kind: 'redrive', topic: 't', sequences, fromStep: 'all' }).ok);
+    finishSearch(t);
+    expect(t.receive(2).toSorted()).toEqual(['a', 'middle']);
+    t.record('a', [], SUSPEND);
+    t.record('middle', [call('later', { key: 'b' }, 't')], SUSPEND);
+    finishSearch(t);
+    expect(listFreed(t)).toHaveLength(1);
+  });
+
   it('searches the whole fan-out again if its parent takes back the hold that it has lost', async () => {
     const { t } = await start(['a', 'b']);
     t.record('b', [call('back', { key: 'a', delayMs: 3_000_000 }, 't')], SUSPEND);
