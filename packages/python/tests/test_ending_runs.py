@@ -11,6 +11,7 @@ from typing import Any
 import anyio
 import pytest
 from cluster import TIMEOUT, Cluster, until
+from sentry_sdk.integrations.asyncio import patch_asyncio
 
 import rrmq
 from rrmq._steps.run_activity import PROVISIONAL_INSPECTIONS, RunActivity
@@ -245,6 +246,27 @@ async def test_a_coroutine_with_other_work_or_a_timeout_stays_alive(
         may_finish.set()
         if kind == "thread":
             await asyncio.to_thread(until, lambda: runs.ended)
+
+
+def test_a_branch_that_sentry_has_wrapped_keeps_its_handler_alive(
+    cluster: Cluster, topic: rrmq.Topic, is_seen_working: threading.Event
+) -> None:
+    runs, may_finish = Runs(), asyncio.Event()
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        with runs.counting():
+            await asyncio.gather(job.wait_for_signal("go"), may_finish.wait())
+
+    async def main() -> None:
+        patch_asyncio()
+        async with rrmq.connect_async(cluster.urls) as client, client.topic(topic.name).start(handle, idle=0):
+            await client.topic(topic.name).publish(1)
+            await asyncio.to_thread(until, lambda: is_seen_working.is_set() or runs.ended)
+            assert runs.ended == 0
+            may_finish.set()
+            await asyncio.to_thread(until, lambda: runs.ended)
+
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize("is_async", [False, True])

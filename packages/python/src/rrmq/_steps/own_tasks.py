@@ -13,11 +13,13 @@ from types import FrameType, FunctionType, ModuleType
 from typing import Any
 
 from .._messages.delivery import current_call
-from .own_threads import SERVICE_MODULES
 
 Task = asyncio.Task[Any]
 Future = asyncio.Future[Any]
 
+# The tasks of these modules serve the whole process, whichever job has started them. A module that wraps the
+# application's coroutines, as Sentry's integration for asyncio does, must not match.
+_SERVICE_MODULES = ("psycopg_pool", "pymongo.periodic_executor", "sentry_sdk.worker")
 # A timeout refers to its task through at most a method, an object or a closure, and a dictionary.
 REFERENCE_DEPTH_MAX = 5
 REFERENTS_MAX = 200
@@ -66,7 +68,7 @@ def _find_context(task: Task) -> Context | None:
 
 def _is_service(task: Task) -> bool:
     frame = getattr(task.get_coro(), "cr_frame", None)
-    return frame is not None and _locate(frame).startswith(SERVICE_MODULES)
+    return frame is not None and _locate(frame).startswith(_SERVICE_MODULES)
 
 
 def _locate(frame: FrameType) -> str:

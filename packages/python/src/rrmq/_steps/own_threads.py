@@ -19,8 +19,8 @@ from weakref import WeakKeyDictionary
 
 from .._messages.delivery import current_call
 
-# The threads and asyncio tasks of these modules serve the whole process, whichever job has started them.
-SERVICE_MODULES = (
+# The threads of these modules serve the whole process, whichever job has started them.
+_SERVICE_MODULES = (
     "aiosqlite",
     "anyio._backends",
     "asyncio.unix_events",
@@ -135,7 +135,9 @@ def _run_in_pool(
 
 def _is_service(thread: threading.Thread) -> bool:
     code = getattr(thread, "_target", None) or type(thread)
-    return thread.name.startswith("rrmq-") or str(getattr(code, "__module__", "")).startswith(SERVICE_MODULES)
+    return thread.name.startswith("rrmq-") or str(getattr(code, "__module__", "")).startswith(
+        _SERVICE_MODULES
+    )
 
 
 def _walk_standard_frames(thread: int) -> Iterator[FrameType]:
