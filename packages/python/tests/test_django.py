@@ -240,6 +240,31 @@ def test_a_waiting_step_function_keeps_a_session_that_may_have_state(
     assert run(topic) is True
 
 
+@pytest.mark.parametrize("alias", ["default", "pooled", "sqlite"])
+def test_a_waiting_step_function_keeps_a_cursor_that_it_has_not_used_yet(
+    topic: rrmq.Topic, alias: str
+) -> None:
+    def work(job: rrmq.Job) -> Any:
+        with connections[alias].cursor() as cursor:
+            job.sleep("pause", 0.01)
+            cursor.execute("SELECT 7")
+            return cursor.fetchone()[0]
+
+    topic.start(lambda job: job.step("work", work, job))
+    assert run(topic) == 7
+
+
+def test_a_waiting_step_function_keeps_the_lock_of_a_procedure(topic: rrmq.Topic) -> None:
+    def work(job: rrmq.Job) -> Any:
+        with connections["default"].cursor() as cursor:
+            cursor.callproc("pg_advisory_lock", [2])
+        job.sleep("pause", 0.01)
+        return query("default", "SELECT pg_advisory_unlock(2)")
+
+    topic.start(lambda job: job.step("work", work, job))
+    assert run(topic) is True
+
+
 def test_each_job_starts_with_an_empty_query_log(topic: rrmq.Topic) -> None:
     topic.start(lambda job: query("persistent") and len(connections["persistent"].queries))
     assert [run(topic), run(topic)] == [1, 1]
