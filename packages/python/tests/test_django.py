@@ -265,6 +265,27 @@ def test_a_waiting_step_function_keeps_the_lock_of_a_procedure(topic: rrmq.Topic
     assert run(topic) is True
 
 
+@pytest.mark.anyio
+async def test_a_deadline_in_a_step_function_does_not_wait_for_a_slow_query(
+    topic: rrmq.Topic, async_topic: rrmq.AsyncTopic
+) -> None:
+    has_started, may_finish = threading.Event(), threading.Event()
+
+    def query_slowly() -> bool:
+        has_started.set()
+        return may_finish.wait(TIMEOUT / 2)
+
+    async def work(job: rrmq.AsyncJob) -> bool:
+        slow = asyncio.ensure_future(sync_to_async(query_slowly)())
+        await asyncio.to_thread(has_started.wait, TIMEOUT)
+        await job.sleep("deadline", 0.01)
+        may_finish.set()
+        return await slow
+
+    async_topic.start(lambda job: job.step("work", work, job))
+    assert await asyncio.to_thread(run, topic) is True
+
+
 def test_each_job_starts_with_an_empty_query_log(topic: rrmq.Topic) -> None:
     topic.start(lambda job: query("persistent") and len(connections["persistent"].queries))
     assert [run(topic), run(topic)] == [1, 1]
