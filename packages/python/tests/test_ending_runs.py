@@ -14,6 +14,8 @@ from cluster import TIMEOUT, Cluster, until
 from sentry_sdk.integrations.asyncio import patch_asyncio
 
 import rrmq
+from rrmq._steps.inspections import Inspection, inspect_soon
+from rrmq._steps.own_tasks import Survey
 from rrmq._steps.run_activity import PROVISIONAL_INSPECTIONS, RunActivity
 
 SHARED_POOL = ThreadPoolExecutor(4)
@@ -246,6 +248,22 @@ async def test_a_coroutine_with_other_work_or_a_timeout_stays_alive(
         may_finish.set()
         if kind == "thread":
             await asyncio.to_thread(until, lambda: runs.ended)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("anyio_backend", LOOPS)
+async def test_many_handlers_share_the_surveys_of_their_loop() -> None:
+    surveys: set[Survey] = set()
+    verdicts: asyncio.Queue[bool] = asyncio.Queue()
+
+    def find_waiters(survey: Survey) -> object:
+        surveys.add(survey)
+        return "unchanged"
+
+    for _ in range(1000):
+        inspect_soon(Inspection(find_waiters, verdicts.put_nowait))
+    assert all([await verdicts.get() for _ in range(1000)])
+    assert len(surveys) == 2
 
 
 def test_a_branch_that_sentry_has_wrapped_keeps_its_handler_alive(

@@ -6,6 +6,7 @@ a task awaits, so this module reads private attributes. Anything unfamiliar coun
 
 import asyncio
 import gc
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextvars import Context
 from itertools import islice
@@ -31,30 +32,46 @@ _GROUP_EXITS = (
 )
 
 
-def find_waiters(
-    handler_call: object, caller: object, waits: Mapping[Task, Collection[Future]]
-) -> dict[Task, Future] | None:
-    """Returns what each task of a handler awaits, or `None` if one of them may continue by itself.
+class Survey:
+    """The tasks and timers of the running loop, by handler. It is valid until the loop's next callback."""
 
-    `waits` has the tasks that are in a durable call, each with the futures that would also end that call.
-    """
-    tasks = set(waits)
-    for task in asyncio.all_tasks():
-        context = _find_context(task)
-        if context is None:
+    def __init__(self) -> None:
+        self._tasks: defaultdict[object, list[Task]] = defaultdict(list)
+        self._timers: defaultdict[object, list[asyncio.TimerHandle]] = defaultdict(list)
+        timers = _list_timers(asyncio.get_running_loop())
+        self._is_complete = timers is not None
+        for timer in timers or ():
+            for each in gc.get_referents(timer):
+                if isinstance(each, Context) and not timer.cancelled():
+                    self._timers[each.get(current_call)].append(timer)
+        for task in asyncio.all_tasks():
+            if (context := _find_context(task)) is None:
+                self._is_complete = False
+            else:
+                self._tasks[context.get(current_call)].append(task)
+
+    def find_waiters(
+        self, handler_call: object, caller: object, waits: Mapping[Task, Collection[Future]]
+    ) -> dict[Task, Future] | None:
+        """Returns what each task of a handler awaits, or `None` if one of them may continue by itself.
+
+        `waits` has the tasks that are in a durable call, each with the futures that would also end that call.
+        """
+        if not self._is_complete:
             return None
-        if context.get(current_call) is handler_call and not _is_service(task):
-            tasks.add(task)
-    waiters = {}
-    for task in tasks:
-        waiter = getattr(task, "_fut_waiter", None)
-        if waiter is None or waiter.done():
-            return None
-        awaited = waits[task] if task in waits else _list_awaited(task, waiter)
-        if awaited is None or not all(_depends_on(each, tasks) for each in awaited):
-            return None
-        waiters[task] = waiter
-    return None if _may_time_out(handler_call, (caller, *tasks, *waiters.values())) else waiters
+        tasks = {*waits, *(each for each in self._tasks[handler_call] if not _is_service(each))}
+        waiters = {}
+        for task in tasks:
+            waiter = getattr(task, "_fut_waiter", None)
+            if waiter is None or waiter.done():
+                return None
+            awaited = waits[task] if task in waits else _list_awaited(task, waiter)
+            if awaited is None or not all(_depends_on(each, tasks) for each in awaited):
+                return None
+            waiters[task] = waiter
+        return (
+            None if _can_reach(self._timers[handler_call], (caller, *tasks, *waiters.values())) else waiters
+        )
 
 
 def _find_context(task: Task) -> Context | None:
@@ -99,21 +116,13 @@ def _depends_on(future: Future, tasks: Collection[Task]) -> bool:
     return children is not None and all(_depends_on(each, tasks) for each in children)
 
 
-def _may_time_out(handler_call: object, targets: Iterable[object]) -> bool:
-    """Returns whether the handler has set a timer that can reach one of the targets, as a timeout does.
+def _can_reach(timers: Iterable[asyncio.TimerHandle], targets: Iterable[object]) -> bool:
+    """Returns whether one of a handler's timers can reach one of the targets, as a timeout does.
 
     Libraries also set timers in the handler's context, for example to expire a pooled connection.
     """
-    timers = _list_timers(asyncio.get_running_loop())
-    if timers is None:
-        return True
     ids = set(map(id, targets))
-    for timer in timers:
-        contexts = (each for each in gc.get_referents(timer) if isinstance(each, Context))
-        is_own = any(each.get(current_call) is handler_call for each in contexts)
-        if is_own and not timer.cancelled() and not ids.isdisjoint(map(id, _walk_referents(timer))):
-            return True
-    return False
+    return any(not ids.isdisjoint(map(id, _walk_referents(each))) for each in timers)
 
 
 def _list_timers(loop: asyncio.AbstractEventLoop) -> list[asyncio.TimerHandle] | None:

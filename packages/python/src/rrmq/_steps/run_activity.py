@@ -8,7 +8,7 @@ from .run_context import RunContext
 
 # A handler that is working is inspected again after a pause that doubles between these limits.
 PAUSE_SECONDS_MIN = 0.005
-PAUSE_SECONDS_MAX = 1.0
+PAUSE_SECONDS_MAX = 10.0
 # The threads and tasks of a handler get this many inspections to reach their durable calls.
 PROVISIONAL_INSPECTIONS = 4
 
@@ -49,5 +49,5 @@ class RunActivity:
             self._pending = None
             self.is_blocked = is_blocked
             self._inspect_at = monotonic() + min(PAUSE_SECONDS_MIN * 2**self._inspections, PAUSE_SECONDS_MAX)
-            self._inspections = min(self._inspections + 1, 2 * PROVISIONAL_INSPECTIONS)
+            self._inspections = min(self._inspections + 1, 3 * PROVISIONAL_INSPECTIONS)
             self._turns.schedule()
