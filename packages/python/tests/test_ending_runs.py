@@ -3,6 +3,7 @@
 import asyncio
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed, wait
 from contextlib import contextmanager, suppress
@@ -248,6 +249,25 @@ async def test_a_coroutine_with_other_work_or_a_timeout_stays_alive(
         may_finish.set()
         if kind == "thread":
             await asyncio.to_thread(until, lambda: runs.ended)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("anyio_backend", LOOPS)
+async def test_a_busy_neighbor_does_not_keep_a_coroutine_alive(async_topic: rrmq.AsyncTopic) -> None:
+    runs = Runs()
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        with runs.counting():
+            await job.wait_for_signal("go")
+
+    async with async_topic.start(handle, idle=0):
+        await async_topic.publish(1)
+        has_ended = asyncio.ensure_future(asyncio.to_thread(until, lambda: runs.ended))
+        # This task is ready to run during every inspection.
+        while not has_ended.done():
+            await asyncio.sleep(0)
+            time.sleep(0.001)
+        await has_ended
 
 
 @pytest.mark.anyio

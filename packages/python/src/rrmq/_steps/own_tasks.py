@@ -78,9 +78,10 @@ def _find_context(task: Task) -> Context | None:
     if get_context := getattr(task, "get_context", None):
         context: Context = get_context()
         return context
-    # Before Python 3.12, only the callback that wakes a task reveals its context.
-    callbacks = getattr(getattr(task, "_fut_waiter", None), "_callbacks", None) or ()
-    return next((each for wake, each in callbacks if getattr(wake, "__self__", None) is task), None)
+    # Before Python 3.12, a native task shows its context only to the garbage collector, which sees it before
+    # the contexts of the task's callbacks.
+    found = (getattr(task, "_context", None), *gc.get_referents(task))
+    return next((each for each in found if isinstance(each, Context)), None)
 
 
 def _is_service(task: Task) -> bool:
