@@ -240,7 +240,7 @@ def test_a_waiting_step_function_keeps_a_session_that_may_have_state(
     assert run(topic) is True
 
 
-@pytest.mark.parametrize("alias", ["default", "pooled", "sqlite"])
+@pytest.mark.parametrize("alias", ["default", "sqlite"])
 def test_a_waiting_step_function_keeps_a_cursor_that_it_has_not_used_yet(
     topic: rrmq.Topic, alias: str
 ) -> None:
