@@ -3,6 +3,7 @@
 import asyncio
 import sys
 import threading
+import time
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed, wait
 from contextlib import contextmanager, suppress
@@ -11,8 +12,11 @@ from typing import Any
 import anyio
 import pytest
 from cluster import TIMEOUT, Cluster, until
+from sentry_sdk.integrations.asyncio import patch_asyncio
 
 import rrmq
+from rrmq._steps.inspections import Inspection, inspect_soon
+from rrmq._steps.own_tasks import Survey
 from rrmq._steps.run_activity import PROVISIONAL_INSPECTIONS, RunActivity
 
 SHARED_POOL = ThreadPoolExecutor(4)
@@ -245,6 +249,62 @@ async def test_a_coroutine_with_other_work_or_a_timeout_stays_alive(
         may_finish.set()
         if kind == "thread":
             await asyncio.to_thread(until, lambda: runs.ended)
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("anyio_backend", LOOPS)
+async def test_a_busy_neighbor_does_not_keep_a_coroutine_alive(async_topic: rrmq.AsyncTopic) -> None:
+    runs = Runs()
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        with runs.counting():
+            await job.wait_for_signal("go")
+
+    async with async_topic.start(handle, idle=0):
+        await async_topic.publish(1)
+        has_ended = asyncio.ensure_future(asyncio.to_thread(until, lambda: runs.ended))
+        # This task is ready to run during every inspection.
+        while not has_ended.done():
+            await asyncio.sleep(0)
+            time.sleep(0.001)
+        await has_ended
+
+
+@pytest.mark.anyio
+@pytest.mark.parametrize("anyio_backend", LOOPS)
+async def test_many_handlers_share_the_surveys_of_their_loop() -> None:
+    surveys: set[Survey] = set()
+    verdicts: asyncio.Queue[bool] = asyncio.Queue()
+
+    def find_waiters(survey: Survey) -> object:
+        surveys.add(survey)
+        return "unchanged"
+
+    for _ in range(1000):
+        inspect_soon(Inspection(find_waiters, verdicts.put_nowait))
+    assert all([await verdicts.get() for _ in range(1000)])
+    assert len(surveys) == 2
+
+
+def test_a_branch_that_sentry_has_wrapped_keeps_its_handler_alive(
+    cluster: Cluster, topic: rrmq.Topic, is_seen_working: threading.Event
+) -> None:
+    runs, may_finish = Runs(), asyncio.Event()
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        with runs.counting():
+            await asyncio.gather(job.wait_for_signal("go"), may_finish.wait())
+
+    async def main() -> None:
+        patch_asyncio()
+        async with rrmq.connect_async(cluster.urls) as client, client.topic(topic.name).start(handle, idle=0):
+            await client.topic(topic.name).publish(1)
+            await asyncio.to_thread(until, lambda: is_seen_working.is_set() or runs.ended)
+            assert runs.ended == 0
+            may_finish.set()
+            await asyncio.to_thread(until, lambda: runs.ended)
+
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize("is_async", [False, True])
