@@ -2,13 +2,13 @@
  * Without `completeSearches`, a suspension searches for a deadlock only once, and gives up at its
  * limits. A wait for a signal ends only the holds on the key of the waiting job.
  */
-import { mayHaveHolds } from '../lifecycle/steps/held-keys.ts';
 import { DEADLOCK_BYTES_PER_READ, DEADLOCK_CHILDREN_MAX, DEADLOCK_READS_MAX } from '../limits.ts';
 import { toChildId } from '../state/jobs/children.ts';
 import type { KeyClaim, StepRow } from '../state/jobs/flow-rows.ts';
 import type { StepId } from '../state/jobs/flows.ts';
 import { listWaits } from '../state/jobs/open-steps.ts';
 import { type QueueState, topicByNumber } from '../state/queue-state.ts';
+import { mayHaveHolds } from '../state/topics/topic.ts';
 
 /** Ends the holds of a newly suspended job and of its ancestors, if the job cannot finish while they last. */
 export function formerlyEndDeadlocks(state: QueueState, flow: number): void {

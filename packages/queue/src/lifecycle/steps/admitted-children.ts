@@ -13,10 +13,10 @@ import { toCallId, toChildId } from '../../state/jobs/children.ts';
 import type { DurableTask, StepRow } from '../../state/jobs/flow-rows.ts';
 import type { StepId } from '../../state/jobs/flows.ts';
 import { type QueueState, topicByNumber } from '../../state/queue-state.ts';
-import type { Topic } from '../../state/topics/topic.ts';
+import { type Topic, mayHaveHolds } from '../../state/topics/topic.ts';
 import { readLive } from '../budget.ts';
 import { endWait } from '../transitions.ts';
-import { listClaimants, mayHaveHolds, trackDescendant } from './held-keys.ts';
+import { listClaimants, trackDescendant } from './held-keys.ts';
 import { changeChild } from './wide-calls.ts';
 
 function hasRoom({ budget }: QueueState, topic: Topic, key: string, call: CallRow): boolean {

@@ -9,8 +9,8 @@ import { toChildId } from '../../state/jobs/children.ts';
 import type { StepRow } from '../../state/jobs/flow-rows.ts';
 import type { Visit } from '../../state/jobs/search-rows.ts';
 import { type QueueState, topicByNumber } from '../../state/queue-state.ts';
-import type { Topic } from '../../state/topics/topic.ts';
-import { endDefaultHold, freeKeysOfAncestors, listClaimants, mayHaveHolds } from './held-keys.ts';
+import { type Topic, mayHaveHolds } from '../../state/topics/topic.ts';
+import { endDefaultHold, freeKeysOfAncestors, listClaimants } from './held-keys.ts';
 
 /** The flows of the holders that have been examined completely. Any other job is reached only through its parent. */
 export interface Cleared {
