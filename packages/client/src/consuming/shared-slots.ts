@@ -157,6 +157,13 @@ export class Share {
     return this.#reserved + this.#countOpen();
   }
 
+  /** Whether the consumer has jobs to request, but waits for the startup or for another one's turn. */
+  get isHeldUp(): boolean {
+    const { shares, unheard } = this.#pool;
+    if (this.#wanted > 0 && unheard.length > 0) return true;
+    return this.#wantsSlot() && [...shares].some((share) => share !== this && share.#reserved > 0);
+  }
+
   noteTaken(): void {
     this.#takenMs.push(performance.now());
     this.#setReserved(Math.max(0, this.#reserved - 1));

@@ -70,7 +70,7 @@ export class Dispatcher<Body> {
   ) {
     const { work, jobTimeoutMs, isolation, urls, onError } = options;
     const { batch } = work;
-    const isTimed = jobTimeoutMs !== undefined || batch !== undefined;
+    const isTimed = [jobTimeoutMs, batch, options.slots].some((each) => each !== undefined);
     const embeddedClock = isTimed && isEmbeddedQueue(urls) ? new EmbeddedClock() : undefined;
     const clock = embeddedClock ?? REAL_CLOCK;
     const slots = new Slots(options.concurrency, () => this.dispatch());
@@ -246,7 +246,7 @@ export class Dispatcher<Body> {
   #joinEmbeddedQueue(urls: readonly string[], clock: EmbeddedClock): () => void {
     return joinEmbeddedQueue(urls, {
       inspect: (hangMs) => ({
-        isSending: this.#prefetcher.isSettling,
+        isSending: this.#prefetcher.isSettling || this.#slots.share?.isHeldUp === true,
         timeoutInMs: clock.nextAlarmInMs,
         hung: this.#describeHung(hangMs),
       }),
