@@ -19,7 +19,7 @@ import { TopicWatcher, type Watch } from './topic-watcher.ts';
 /** Upper limit for `concurrency`. More handlers than this would only slow each other down. */
 export const CONCURRENCY_MAX = 10_000;
 
-/** A turn ends after this long without a response, so that a stalled request does not keep slots from other consumers. */
+/** A turn ends once its response is this late, so that a stalled request does not keep slots from other consumers. */
 const TURN_MS_MAX = 1000;
 
 /** The bounds of the pause after several turns in a row without a job. It keeps wrong reports from causing a busy loop. */
@@ -27,7 +27,7 @@ const REST_MS_MIN = 10;
 const REST_MS_MAX = 500;
 
 /** A slot is taken at most this long before a rate allows a job. */
-const EARLY_MS_MAX = 400;
+const EARLY_MS_MAX = 1000;
 
 /** How much longer than announced a request waits for a rate. */
 const RATE_MARGIN_MS = 100;
@@ -179,8 +179,7 @@ export class Share {
   /** Assigns the open slots, and returns how long the consumer's next request may wait for jobs. */
   prepareRequest(): number {
     this.assign();
-    if (this.#dueMs === Infinity) return 0;
-    return Math.ceil(Math.max(this.#dueMs - performance.now(), 0)) + RATE_MARGIN_MS;
+    return this.#waitMs;
   }
 
   /** Learns that a request has ended with this many jobs, and when the topic can deliver another. */
@@ -202,7 +201,7 @@ export class Share {
       return;
     }
     watch();
-    if (nextInMs === undefined || nextInMs > TURN_MS_MAX) return;
+    if (nextInMs === undefined || nextInMs > EARLY_MS_MAX) return;
     const dueInMs = Math.max(nextInMs - roundTripMs, 0);
     this.#dueMs = performance.now() + dueInMs;
     this.#waitTimer = setTimeout(() => this.#expect(jobs), dueInMs).unref();
@@ -255,6 +254,11 @@ export class Share {
     return this.#member.countTaken() + this.#reserved;
   }
 
+  get #waitMs(): number {
+    if (this.#dueMs === Infinity) return 0;
+    return Math.ceil(Math.max(this.#dueMs - performance.now(), 0)) + RATE_MARGIN_MS;
+  }
+
   #countOpen(): number {
     let open = this.#pool.limit;
     for (const share of this.#pool.shares) open -= share.#held;
@@ -285,7 +289,7 @@ export class Share {
   #needsSlotEarly(): boolean {
     const { shares, limit } = this.#pool;
     const nowMs = performance.now();
-    if (this.#dueMs > nowMs + EARLY_MS_MAX) return false;
+    if (this.#dueMs === Infinity) return false;
     let runMs = 0;
     for (const share of shares) {
       if (share.#reserved > 0 && share.#wanted === 0 && share.#dueMs < Infinity) return false;
@@ -324,6 +328,6 @@ export class Share {
       this.#turnTimer ??= setTimeout(() => {
         this.#isLate = true;
         this.#keepReserved(0);
-      }, TURN_MS_MAX).unref();
+      }, this.#waitMs + TURN_MS_MAX).unref();
   }
 }

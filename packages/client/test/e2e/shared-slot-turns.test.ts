@@ -180,6 +180,17 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
     expect(listReceives(busy).filter(({ body }) => body.waitMs !== 0)).toEqual([]);
   });
 
+  it('keeps a slot for a rate of one job per second', async () => {
+    const limited = await createTopic(1000, { rate: { limit: 1, periodMs: 1000 } });
+    const busy = await createTopic(1000);
+    await start(busy, { limit: 2 }, { workMs: 1500 });
+    await waitForCalls(2);
+    await start(limited, { limit: 2 });
+    await until('a request has waited for most of a period', () =>
+      listReceives(limited).some(({ body }) => (body.waitMs ?? 0) > 500),
+    );
+  });
+
   it('serves the topics in the given order, whichever consumer starts first', async () => {
     const [first, second, last] = [
       await createTopic(8),

@@ -172,7 +172,8 @@ export class Poller {
   #choosePollMs(): number {
     if (!this.#parts.demand.isLimited) return POLL_MS_MAX;
     const leftMs = this.#parts.batching.wait?.countMsLeft(performance.now()) ?? Infinity;
-    return Math.min(Math.ceil(leftMs), LIMITED_WAIT_MS);
+    // A gate bounds the wait itself.
+    return Math.min(Math.ceil(leftMs), this.#options.gate ? POLL_MS_MAX : LIMITED_WAIT_MS);
   }
 
   /** Returns whether free slots may get their own request, instead of waiting for a distant node. */

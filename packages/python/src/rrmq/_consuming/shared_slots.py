@@ -20,12 +20,12 @@ from typing import NamedTuple
 from .._transport.transport import Transport
 from .topic_watcher import TopicWatcher, Watch
 
-# A turn ends after this long without a response, so that a stalled request does not keep slots from others.
+# A turn ends once its response is this late, so that a stalled request does not keep slots from others.
 TURN_SECONDS_MAX = 1.0
 # The pauses after several turns in a row without a job. They keep wrong reports from causing a busy loop.
 REST_SECONDS = (0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.5)
 # A slot is taken at most this long before a rate allows a job.
-EARLY_SECONDS_MAX = 0.4
+EARLY_SECONDS_MAX = 1.0
 # How much longer than announced a request waits for a rate.
 RATE_MARGIN_SECONDS = 0.1
 # How long the first jobs wait for news about the topics before theirs in `order`, which may start later.
@@ -182,7 +182,7 @@ class Share:
             self._wait_timer = loop.call_later(rest, self._watcher.add, self._watch)
         elif next_in > 0:
             self._watcher.add(self._watch)
-            if next_in <= TURN_SECONDS_MAX:
+            if next_in <= EARLY_SECONDS_MAX:
                 due_in = max(next_in - round_trip, 0)
                 self._due_at = now + due_in
                 self._wait_timer = loop.call_later(due_in, self._expect, jobs)
@@ -213,7 +213,7 @@ class Share:
                 line.remove(share)
                 line.append(share)
             if not share.reserved:
-                share._turn_ends_at = monotonic() + TURN_SECONDS_MAX
+                share._turn_ends_at = monotonic() + share.count_wait_seconds() + TURN_SECONDS_MAX
             share.reserved += 1
             woken.add(share)
         for share in woken:
@@ -249,7 +249,7 @@ class Share:
     def _needs_slot_early(self) -> bool:
         """Returns whether a rate allows the next job before another topic is likely to free a slot."""
         shares, due_in = self._pool._shares, self._due_at - monotonic()
-        if due_in > EARLY_SECONDS_MAX:
+        if due_in == math.inf:
             return False
         if any(each.reserved and not each._wanted and each._due_at < math.inf for each in shares):
             return False
