@@ -40,7 +40,7 @@ it('runs the jobs that wait for a slot which a rate has taken early', async () =
 it('runs the jobs that wait for an earlier topic in the order to start', async () => {
   const slots = new SharedSlots(1, { order: ['emails', 'images'] });
   let finished = 0;
-  client.topic('images').consume(() => void finished++, { slots });
+  client.topic('images').consume(() => finished++, { slots });
   await queue.advance(10, { timeoutMs: PATIENCE_MS });
   expect(finished).toBe(JOBS.length);
 });
