@@ -56,11 +56,15 @@ class Slots(Generic[R]):
 
     @property
     def is_closed(self) -> bool:
-        return self._controls.is_paused or len(self.idle) - len(self.keeping) >= self._controls.waiting_max
+        return self._controls.is_paused or self.count_waiting() >= self._controls.waiting_max
 
     @property
     def _taken(self) -> int:
         return len(self.running) + len(self.keeping)
+
+    def count_waiting(self) -> int:
+        """Returns how many idle runs count toward `waiting_max`."""
+        return len(self.idle) - len(self.keeping)
 
     def count_free(self) -> int:
         """Returns how many new runs may start."""

@@ -122,10 +122,11 @@ class WaitingRoom:
             places = max(self._find_limit(consumer) + SURPLUS_MAX - (len(stays) - own), 1)
             if own >= places and running < self._find_limit(consumer):
                 self._stalled_at = now
-            uncounted = max(len(consumer.slots.idle) - own, 0)
-            was_closed = len(consumer.slots.idle) >= consumer.waiting_max
+            waiting = consumer.slots.count_waiting()
+            uncounted = max(waiting - own, 0)
+            was_closed = waiting >= consumer.waiting_max
             consumer.waiting_max = min(uncounted + places, waiting_max)
-            if was_closed and len(consumer.slots.idle) < consumer.waiting_max:
+            if was_closed and waiting < consumer.waiting_max:
                 consumer.dispatcher.offer_soon()
         if self._timer is None and any(each.slots.idle for each in self._members):
             self._timer = self._loop.call_later(REVIEW_SECONDS, self._on_timer)
