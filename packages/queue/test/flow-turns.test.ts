@@ -1,12 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
 import { VERSION_MAX } from '@rrmq/queue';
-import { ANCESTOR_BYTES_PER_READ, ANCESTOR_READS_MAX } from '../src/limits.ts';
+import { ANCESTOR_BYTES_PER_READ, ANCESTOR_READS_MAX, DEADLOCK_DELAY_MS } from '../src/limits.ts';
 import { findViolations } from './checks/invariants.ts';
 import { callChildren, cancel, finishTasks, lowerBudget } from './support/families.ts';
+import { fanOut } from './support/fan-outs.ts';
 import { Life } from './support/life.ts';
 import { Script } from './support/script.ts';
-import { call } from './support/step-updates.ts';
+import { SUSPEND, call } from './support/step-updates.ts';
 
 /** Leases a job of topic `t` that has 60 children in topic `u`. */
 async function startFamily(version = VERSION_MAX) {
@@ -49,6 +50,26 @@ describe('a cancellation that takes turns', () => {
     t.advance();
     expect([machine.isPurging('u'), t.receive(1, { topic: 'u' })]).toEqual([false, []]);
     expect(t.stats('u').ready).toBeGreaterThan(0);
+  });
+
+  it('does not delay the search for deadlocks that the cancelled job has started', async () => {
+    const t = new Script((await Life.begin({})).target);
+    t.run({ kind: 'raise-version', version: VERSION_MAX });
+    t.create('t', { holdsKeysDuringCalls: true });
+    t.create('u');
+    t.publish(...['wide', 'a', 'b'].map((key) => ({ text: key, key })));
+    t.receive(3);
+    callChildren(t, 'wide', 1000);
+    t.record('wide', [], SUSPEND);
+    // The search of a suspension ends before it reaches the first child.
+    const followers = Array.from({ length: 300 }, () => 'follower');
+    fanOut(t, 'a', ['b', ...followers]);
+    fanOut(t, 'b', ['a', ...followers]);
+    expect(t.receive(10)).toEqual(['a>follower']);
+    lowerBudget(t);
+    cancel(t, 1);
+    for (let left = 5; left > 0; left -= 1) t.pass(DEADLOCK_DELAY_MS).advance();
+    expect([t.receive(10).length, t.stats('u').ready > 0]).toEqual([1, true]);
   });
 
   it('holds back a job with more ancestors than one command can read', async () => {

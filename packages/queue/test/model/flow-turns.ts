@@ -24,7 +24,8 @@ export function runFlowTasks(
 ): void {
   for (let task = findDue(state); task && hasBudget(state); task = findDue(state)) {
     const flow = ownerOf(task);
-    if (!has(state, 'flowTurns') || (task.kind === 'scan' && task.at === 0)) runTask(state, task);
+    const skipsBacklog = task.kind === 'search' || (task.kind === 'scan' && task.at === 0);
+    if (!has(state, 'flowTurns') || skipsBacklog) runTask(state, task);
     else if (findPostponed(state, flow)) {
       state.spent.steps += 1;
       task.work.isPostponed = true;

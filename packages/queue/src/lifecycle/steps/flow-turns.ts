@@ -58,7 +58,7 @@ function startDueTasks(state: QueueState, reserve: number, since: number): void 
     const first = flows.firstTask;
     if (first === undefined || first.at > state.at) return;
     const flow = ownerOf(first.task);
-    if (!has(state, 'flowTurns') || precedesAllTasks(first))
+    if (!has(state, 'flowTurns') || skipsBacklog(first))
       flows.replaceTask(first, runTask(state, first.task));
     else if (flows.backlog.findFirst(flow) === undefined) {
       const rest = runFor(state, first.task, Math.max(budget.left - reserve, FIRST_TURN_STEPS_MIN));
@@ -74,8 +74,9 @@ function startDueTasks(state: QueueState, reserve: number, since: number): void 
   }
 }
 
-/** Returns whether a task is the search of `releaseTimers`, which no timer may overtake. */
-const precedesAllTasks = ({ at, task }: QueuedTask): boolean => at === 0 && task.kind === 'scan';
+/** The search for deadlocks serves all flows and pauses by itself. No timer may overtake the search of `releaseTimers`. */
+const skipsBacklog = ({ at, task }: QueuedTask): boolean =>
+  task.kind === 'search' || (at === 0 && task.kind === 'scan');
 
 /** Runs a task for at most `steps` steps of the budget, and returns its remaining work. */
 function runFor(state: QueueState, task: FlowTask, steps: number): FlowTask | undefined {
