@@ -55,6 +55,15 @@ describe('the descendants of a removed job', () => {
     expect(machine.stats('failed')?.discarded.purged).toBe(5);
   });
 
+  it('do not keep a request with next=report waiting, which has reserved shared slots', async () => {
+    await using t = await startFamily();
+    await t.node.group.run(REMOVE_JOB);
+    const receive = () =>
+      t.send('POST', 'topics/failed/receive', { waitMs: 0 }, { Prefer: 'next=report' });
+    expect(await receive()).toMatchObject({ messages: [], nextInMs: 0 });
+    expect(await receive()).toEqual({ settled: [], messages: [] });
+  });
+
   it('do not hold up the other jobs of their topic', async () => {
     await using t = await startFamily();
     await t.ok('POST', 'topics/mails/messages', { body: 'other', key: 'other' });

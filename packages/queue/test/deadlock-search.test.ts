@@ -183,7 +183,7 @@ describe('a search for a deadlock', () => {
     fanOut(t, 'a', followers(3000));
     while (t.nextDue() !== undefined) {
       expect(countReads(() => advance(t))).toBeLessThanOrEqual(DEADLOCK_SLICE_READS);
-      expect(life.target.machine.relations.isSettled).toBe(true);
+      expect(life.target.machine.relations.isSettled({ kind: 'cluster' })).toBe(true);
     }
   });
 

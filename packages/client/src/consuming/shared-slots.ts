@@ -185,8 +185,10 @@ export class Share {
   /** Learns that a request has ended with this many jobs, and when the topic can deliver another. */
   noteResponse(jobs: number, nextInMs: number | undefined, roundTripMs: number): void {
     this.#isLate = false;
-    this.#misses = jobs > 0 ? 0 : this.#misses + 1;
-    this.#wanted = nextInMs === 0 ? Infinity : 0;
+    this.#misses = jobs > 0 || nextInMs === 0 ? 0 : this.#misses + 1;
+    // One slot is enough to look for a job among canceled ones.
+    const expected = jobs > 0 ? Infinity : 1;
+    this.#wanted = nextInMs === 0 ? expected : 0;
     this.#dueMs = Infinity;
     clearTimeout(this.#waitTimer);
     // A response restarts the time limit of the turn.

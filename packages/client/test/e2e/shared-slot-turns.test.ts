@@ -35,6 +35,8 @@ let topicCount = 0;
 let seen: Seen[];
 /** Replaces the node's responses to `/v1/ready`. */
 let fakeReport: ((request: Seen) => [status: number, body: object]) | undefined;
+/** The topic whose receive requests get the response that a node sends among the children of a canceled job. */
+let canceledTopic: string | undefined;
 
 async function relay({ path, body, response, forward, respond }: Exchange): Promise<void> {
   const request: Seen = {
@@ -43,8 +45,11 @@ async function relay({ path, body, response, forward, respond }: Exchange): Prom
     atMs: performance.now(),
   };
   seen.push(request);
-  if (fakeReport === undefined || path !== '/v1/ready') return respond(await forward());
-  const [status, json] = fakeReport(request);
+  let fake = path === '/v1/ready' ? fakeReport?.(request) : undefined;
+  if (path === `/v1/topics/${canceledTopic}/receive`)
+    fake = [200, { settled: [], nextInMs: 0, messages: [] }];
+  if (fake === undefined) return respond(await forward());
+  const [status, json] = fake;
   response.writeHead(status, { 'Content-Type': 'application/json' }).end(JSON.stringify(json));
   return undefined;
 }
@@ -218,6 +223,19 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
     );
     const calls = started.slice(started.indexOf(first), started.lastIndexOf(first) + 1);
     expectOrder(calls, [first, first, first, first]);
+  });
+
+  it('serves the later topics while an earlier one has only canceled jobs', async () => {
+    const [first, second] = [await createTopic(1), await createTopic(0)];
+    const pool = { limit: 2, order: [first, second] };
+    canceledTopic = first;
+    for (const topic of pool.order) await start(topic, pool);
+    await until('several turns have found nothing', () => listReceives(first).length >= 3);
+    await client.topic(second).publish(1);
+    await waitForCalls(1);
+    canceledTopic = undefined;
+    await waitForCalls(2);
+    expect(started).toEqual([second, first]);
   });
 
   it('slows down if the reports keep being wrong', async () => {

@@ -28,6 +28,8 @@ export interface ReceiveRequest {
    * released without counting a failure.
    */
   readonly isAhead?: boolean;
+  /** Whether other topics wait for the consumer's slots. After `waitMs`, a command that leases nothing then ends the request. */
+  readonly sharesSlots?: boolean;
   /** See `Receive.lane`. */
   readonly lane?: LanePosition | undefined;
   /** Settlements to apply immediately, even if the request then has to wait for messages. */
@@ -57,7 +59,12 @@ export type ReceiveOutcome =
       readonly leased: LeasedNow | undefined;
     }
   /** No message arrived in time, or the wait ended early after the settlements were applied. */
-  | { readonly kind: 'empty'; readonly settled: readonly Settled[] }
+  | {
+      readonly kind: 'empty';
+      readonly settled: readonly Settled[];
+      /** Set if a request with `sharesSlots` has ended although a further command may lease a message. */
+      readonly hasMore?: true;
+    }
   /** The request was rejected, and nothing was settled or leased. */
   | { readonly kind: 'refused'; readonly code: QueueRefusal }
   | { readonly kind: 'group-refused'; readonly reason: RefusalReason }

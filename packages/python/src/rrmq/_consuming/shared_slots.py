@@ -172,8 +172,10 @@ class Share:
         """Learns that a request has ended with this many jobs, and when the topic can deliver another."""
         loop, now = asyncio.get_running_loop(), monotonic()
         self._is_late = False
-        self._misses = 0 if jobs else self._misses + 1
-        self._wanted = math.inf if next_in == 0 else 0
+        self._misses = 0 if jobs or next_in == 0 else self._misses + 1
+        # One slot is enough to look for a job among canceled ones.
+        expected = math.inf if jobs else 1
+        self._wanted = expected if next_in == 0 else 0
         self._due_at = math.inf
         self._turn_ends_at = now + TURN_SECONDS_MAX
         self._cancel_wait()
