@@ -36,6 +36,30 @@ export function endsRoomWait(state: ReferenceState, flow: ModelFlow): boolean {
     const isHalfEmpty = hasCapacity(topic, half);
     return isHalfEmpty || state.at >= room.since + 5000;
   });
-  if (!isOver) startRoomWait(state, flow, room.needs, room.since);
-  return isOver;
+  if (isOver) return true;
+  startRoomWait(state, flow, room.needs, room.since);
+  if (!hasLiveChild(flow)) freeStalledTopics(state, flow, room.needs);
+  return false;
+}
+
+const hasLiveChild = ({ steps }: ModelFlow): boolean =>
+  steps.some(
+    ({ status, durable, call }) =>
+      status === 'live' && (durable?.kind === 'call' || (call !== undefined && !call.needsHandler)),
+  );
+
+function freeStalledTopics(
+  state: ReferenceState,
+  { claims = [] }: ModelFlow,
+  needs: readonly NeededRoom[],
+): void {
+  const stalled = state.topics.filter((topic) => {
+    const states = new Set(topic.held.map(({ status }) => status.state));
+    const isAwaited = needs.some((need) => need.topic === topic.name) && !topic.paused.publishing;
+    return (
+      isAwaited && states.has('ready') && !states.has('leased') && topic.unblocked().length === 0
+    );
+  });
+  for (const topic of stalled)
+    for (const claim of claims) if (claim.topic === topic) topic.heldKeys.giveWay(claim);
 }

@@ -115,6 +115,41 @@ describeRules('a call into a bounded topic', (start) => {
     expect(t.receive()).toEqual([]);
   });
 
+  /** Returns a script whose job holds its key, and waits for room in its own topic, which `other` has filled. */
+  async function awaitingOwnTopic(other: { text: string; key?: string }): Promise<Script> {
+    const limits = { maxMessages: 3 };
+    const t = await filled({ maxMessages: 1 }, { holdsKeysDuringCalls: true, limits });
+    t.publish({ text: 'next', key: 'k' });
+    awaitRoom(t);
+    settleChild(t, 'ack');
+    t.advance();
+    expect(t.receive()).toEqual(['job']);
+    t.publish(other);
+    t.record('job', [], { ...SUSPEND, awaitRoom: [{ topic: 't', bytes: 1 }] });
+    return t;
+  }
+
+  it('frees the key of its job if the full topic has only jobs that wait for their keys', async () => {
+    const t = await awaitingOwnTopic({ text: 'last', key: 'k' });
+    expect(t.receive()).toEqual([]);
+    t.at += 1000;
+    t.advance();
+    expect(t.receive()).toEqual(['next']);
+    t.ack('next');
+    t.at += 5000;
+    t.advance();
+    expect(t.receive()).toEqual(['job']);
+  });
+
+  it('keeps the key of its job while another job of the full topic is ready or running', async () => {
+    const t = await awaitingOwnTopic({ text: 'other' });
+    for (const delivered of [['other'], []]) {
+      t.at += 1000;
+      t.advance();
+      expect(t.receive()).toEqual(delivered);
+    }
+  });
+
   it('leaves out its unpublished children when it is closed, and no longer follows the others', async () => {
     const t = await filled();
     setClosed(t, true);

@@ -9,8 +9,12 @@ import {
   ROOM_PATIENCE_MS,
 } from '../../limits.ts';
 import type { AwaitedRoom, NeededRoom } from '../../state/jobs/child-rows.ts';
+import type { FlowRow } from '../../state/jobs/flow-rows.ts';
+import { listWaits } from '../../state/jobs/open-steps.ts';
 import type { QueueState } from '../../state/queue-state.ts';
+import type { Topic } from '../../state/topics/topic.ts';
 import { capacityLeftAfter, fitsWithin, refusalOf } from '../capacity.ts';
+import { endDefaultHold } from './held-keys.ts';
 
 /** Queues the next check of a wait that began at `since`. The caller must store the result in the flow. */
 export function planRoomCheck(
@@ -32,7 +36,31 @@ export function checkRoom(state: QueueState, flow: number): boolean {
   if (needs.some((need) => hasRoom(state, need, state.at - since))) return true;
   const awaitedRoom = planRoomCheck(state, flow, row.awaitedRoom);
   state.flows.update(flow, row, { ...row, awaitedRoom });
+  freeKeysForRoom(state, flow, row);
   return false;
+}
+
+/** Returns whether a topic's ready jobs all wait for their keys, while none of its jobs is running. */
+const isStalled = ({ ready, leases, paused }: Topic): boolean =>
+  !paused.publishing &&
+  leases.size === 0 &&
+  ready.count > 0 &&
+  ready.count === ready.keys.counts.blockedCount;
+
+/**
+ * Ends the default holds of a job and its ancestors in the awaited topics that have stalled, because
+ * the jobs behind those holds may be the only ones that can make room.
+ */
+function freeKeysForRoom(state: QueueState, flow: number, row: FlowRow): void {
+  const stalled = (row.awaitedRoom?.needs ?? [])
+    .flatMap(({ topic }) => state.topics.get(topic) ?? [])
+    .filter(isStalled)
+    .map(({ number }) => number);
+  const claims = row.claims?.filter(({ topicNumber }) => stalled.includes(topicNumber)) ?? [];
+  if (claims.length === 0) return;
+  const { children, calls } = listWaits(state.flows, flow, row);
+  if (children.length + calls.length > 0) return;
+  for (const claim of claims) endDefaultHold(state, claim);
 }
 
 function hasRoom({ topics }: QueueState, need: NeededRoom, waitedMs: number): boolean {
