@@ -23,7 +23,6 @@ import {
   giveOutcome,
   ownStepOf,
   setStatus,
-  suspensionOf,
 } from './flow-steps.ts';
 import { wake } from './flows.ts';
 import { createClaims } from './held-keys.ts';
@@ -158,8 +157,7 @@ export function recordSteps(
     rememberSettlement(topic, held, 'release');
     const { awaitRoom } = command;
     if (awaitRoom !== undefined) startRoomWait(state, flow, awaitRoom);
-    if (awaitRoom !== undefined && !isCalling(flow)) topic.move(held, suspensionOf(flow));
-    else suspend(state, job, flow);
+    suspend(state, job, flow);
   }
   return recorded(job, steps, suspends);
 }
@@ -185,12 +183,6 @@ const mustWait = (handler: WithFlow<Handler>, { steps, awaitRoom }: RecordSteps)
   steps.every(
     (each) =>
       each.kind === 'run' || each.failure !== undefined || isAwaited(findStep(handler, each)),
-  );
-
-const isCalling = ({ steps }: ModelFlow): boolean =>
-  steps.some(
-    ({ status, durable, call }) =>
-      status === 'live' && (durable?.kind === 'call' || (call !== undefined && !call.needsHandler)),
   );
 
 const isAwaited = (step: DurableModelStep | undefined): boolean =>

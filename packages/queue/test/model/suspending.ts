@@ -30,7 +30,8 @@ const isRetrying = ({ job }: ModelFlow): boolean =>
 export function suspend(state: ReferenceState, { topic, held }: Job, flow: ModelFlow): void {
   if (!has(state, 'orderedKeys')) return topic.move(held, suspensionOf(flow));
   const { key } = held.message;
-  const isCalling = [...listLive(flow, 'call'), ...listLiveChildren(flow)].length > 0;
+  const children = [...listLive(flow, 'call'), ...listLiveChildren(flow)];
+  const isCalling = children.length > 0 || flow.job?.room !== undefined;
   const isOrdered = key !== undefined && limitsOf(topic.settings, key).concurrency === 1;
   const blocks = isOrdered && isRetrying(flow) && !isCalling;
   if (holdsDuringCalls(topic, key)) topic.heldKeys.set(held, flow, isCalling ? 1 : null);

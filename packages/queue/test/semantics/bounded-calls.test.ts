@@ -115,6 +115,19 @@ describeRules('a call into a bounded topic', (start) => {
     expect(t.receive()).toEqual([]);
   });
 
+  it('holds the key of its job if the topic has refused the first child', async () => {
+    const t = await withLeasedJob(start)({ holdsKeysDuringCalls: true });
+    t.update({ limits: { maxMessages: 1 } }, 'u');
+    t.publishTo('u', 'other');
+    t.publish({ text: 'next', key: 'k' });
+    awaitRoom(t);
+    expect(t.receive()).toEqual([]);
+    t.update({ limits: { maxMessages: 2 } }, 'u');
+    t.at += 1000;
+    t.advance();
+    expect(t.receive()).toEqual(['job']);
+  });
+
   /** Returns a script whose job holds its key, and waits for room in its own topic, which `other` has filled. */
   async function awaitingOwnTopic(other: { text: string; key?: string }): Promise<Script> {
     const limits = { maxMessages: 3 };
