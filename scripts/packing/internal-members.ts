@@ -7,6 +7,8 @@ const INTERNAL = /^(?:consuming|handlers|output|publishing|steps|transport|waiti
 
 /** Matches the name in the declaration of a member of a class or an interface. */
 const DECLARATION = /(?<=^ {2}(?:async |get |static )?|readonly )[a-z]\w+(?=\??[(:;< ])/gm;
+/** Matches a key of the table `OPTIONS`. A single word is left alone, because other objects may have it. */
+const OPTION_RULES = /(?<=^ {2})[a-z]+[A-Z]\w*(?=: \{)/gm;
 const COMMENT = /^\s*(?:\/\/|\/?\*).*$/gm;
 /** Matches a line that is one string with a space, as the description of a field is. Its words name no member. */
 const PROSE = /^\s*(?:\w+: )?'[^'\n]* [^'\n]*',?$/gm;
@@ -57,6 +59,11 @@ export function findInternalMembers(sdkFolder: string, peerFolders: readonly str
     );
   for (const [path, code] of readSources(sdkFolder)) {
     keep(code.replaceAll(MEMBER_LIST, ''), QUOTED_WORD);
+    if (path === 'common/option-names.ts') {
+      for (const [name] of code.matchAll(OPTION_RULES)) declared.add(name);
+      keep(code.replaceAll(OPTION_RULES, ''), WORD_WITHOUT_DOT);
+      continue;
+    }
     // A registered symbol leads to objects that other packages or other copies of the SDK use.
     if (!INTERNAL.test(path) || code.includes('Symbol.for(')) keep(code, WORD_WITHOUT_DOT);
     else if (index.includes(`/${path}`)) keep(code, DECLARATION);

@@ -3,7 +3,6 @@
  * requests.
  */
 import {
-  type EndpointName,
   KEY_BYTES_MAX,
   type Problem,
   type ProblemCode,
@@ -28,7 +27,7 @@ export function replyParser(name: V1EndpointName, status: number): ReplyParser |
   return fields && ((json) => withFields(json, fields));
 }
 
-export const parseRootBody = (name: EndpointName, json: unknown): unknown =>
+export const parseRootBody = (name: keyof typeof webRootRoutes, json: unknown): unknown =>
   withFields(json, webRootRoutes[name].replies[200] ?? []);
 
 export const isProblemCode = (code: string): code is ProblemCode => problemCodes.includes(code);

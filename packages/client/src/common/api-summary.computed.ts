@@ -175,6 +175,9 @@ export const webRoutes = Object.fromEntries(
     ([name]) => !NOT_ON_WEB.includes(name),
   ),
 ) as Routes<V1EndpointName, string[]>;
-export const webRootRoutes: Routes<EndpointName, string[]> = summarize(endpoints, listRequired);
+export const webRootRoutes: Routes<'pop' | 'status', string[]> = summarize(
+  { pop: endpoints.pop, status: endpoints.status },
+  listRequired,
+);
 export const problemFields: readonly string[] = listRequired(problemSchema);
 export const problemCodes: readonly string[] = Object.keys(problems);

@@ -6,4 +6,10 @@ export const FOREIGN_CONSUMER_OPTIONS = [];
 export const withAliases = (names: string): string => names;
 
 const NO_ADVICE = ['', undefined];
-export { NO_ADVICE as DEFAULT_JOB_OPTIONS, NO_ADVICE as PREFIX, NO_ADVICE as SELECTION };
+export {
+  NO_ADVICE as DEFAULT_JOB_OPTIONS,
+  NO_ADVICE as PREFIX,
+  NO_ADVICE as REQUEUE,
+  NO_ADVICE as SELECTION,
+  NO_ADVICE as TZ,
+};
