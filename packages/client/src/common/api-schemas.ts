@@ -1,6 +1,5 @@
 /** Validates the requests and responses of the HTTP API. The web build uses `api-schemas.web.ts` instead of this file. */
 import {
-  type EndpointName,
   KEY_BYTES_MAX,
   type Problem,
   TOPIC_NAME_BYTES_MAX,
@@ -9,7 +8,7 @@ import {
 } from '@rrmq/contract';
 import type { ParsedBody } from '@rrmq/contract/internal';
 import { utf8Length } from '../platform/bytes.ts';
-import { problemShape, rootRoutes, routes } from './api-summary.computed.ts';
+import { type RootCall, problemShape, rootRoutes, routes } from './api-summary.computed.ts';
 import {
   newMessageSchema,
   parseBody,
@@ -40,7 +39,7 @@ export function replyParser(name: V1EndpointName, status: number): ReplyParser |
 }
 
 /** Parses the JSON of a successful root API response. Returns `undefined` if the JSON is invalid. */
-export function parseRootBody(name: EndpointName, json: unknown): unknown {
+export function parseRootBody(name: RootCall, json: unknown): unknown {
   const shape = rootRoutes[name].replies[200];
   return shape && parseShape(shape, json);
 }

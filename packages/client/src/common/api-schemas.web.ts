@@ -13,7 +13,13 @@ import {
 import type { ParsedBody } from '@rrmq/contract/internal';
 import { utf8Length } from '../platform/bytes.ts';
 import type { ReplyParser } from './api-schemas.ts';
-import { problemCodes, problemFields, webRootRoutes, webRoutes } from './api-summary.computed.ts';
+import {
+  type RootCall,
+  problemCodes,
+  problemFields,
+  webRootRoutes,
+  webRoutes,
+} from './api-summary.computed.ts';
 
 export { webRootRoutes as rootRoutes, webRoutes as routes };
 
@@ -27,7 +33,7 @@ export function replyParser(name: V1EndpointName, status: number): ReplyParser |
   return fields && ((json) => withFields(json, fields));
 }
 
-export const parseRootBody = (name: keyof typeof webRootRoutes, json: unknown): unknown =>
+export const parseRootBody = (name: RootCall, json: unknown): unknown =>
   withFields(json, webRootRoutes[name].replies[200] ?? []);
 
 export const isProblemCode = (code: string): code is ProblemCode => problemCodes.includes(code);

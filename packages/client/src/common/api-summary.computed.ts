@@ -1,7 +1,6 @@
 /** What the SDK needs to know about the contract's endpoints. Builds contain only the results, and so need no Zod. */
 import {
   type Endpoint,
-  type EndpointName,
   type V1Endpoint,
   type V1EndpointName,
   endpoints,
@@ -152,7 +151,10 @@ export const storedFields: readonly string[] = Object.keys({
   topic: true,
 }).filter((name) => !(name in publishOptions));
 export const routes: Routes<V1EndpointName, Shape> = summarize(v1Endpoints, toShape);
-export const rootRoutes: Routes<EndpointName, Shape> = summarize(endpoints, toShape);
+/** The SDK needs the root API only where `/v1` has no equivalent. */
+const rootEndpoints = { pop: endpoints.pop, status: endpoints.status };
+export type RootCall = keyof typeof rootEndpoints;
+export const rootRoutes: Routes<RootCall, Shape> = summarize(rootEndpoints, toShape);
 export const problemShape: Shape = toShape(problemSchema);
 
 /** The endpoints that the web build never calls. A test checks that the build does not name them. */
@@ -175,9 +177,6 @@ export const webRoutes = Object.fromEntries(
     ([name]) => !NOT_ON_WEB.includes(name),
   ),
 ) as Routes<V1EndpointName, string[]>;
-export const webRootRoutes: Routes<'pop' | 'status', string[]> = summarize(
-  { pop: endpoints.pop, status: endpoints.status },
-  listRequired,
-);
+export const webRootRoutes: Routes<RootCall, string[]> = summarize(rootEndpoints, listRequired);
 export const problemFields: readonly string[] = listRequired(problemSchema);
 export const problemCodes: readonly string[] = Object.keys(problems);

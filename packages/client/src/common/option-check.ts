@@ -185,7 +185,7 @@ export function adviseOn(name: string, rules: OptionRules): string {
   const advice =
     ADVICE.find(([names, option]) => rules.known[option] && resembles(names))?.[2] ??
     (meant === undefined ? unsupported : `Did you mean "${meant}"${unit}?`);
-  return advice === undefined ? '' : ` ${advice}`;
+  return advice ? ` ${advice}` : '';
 }
 
 /** Warns of an argument that a method ignores, once for each text. */

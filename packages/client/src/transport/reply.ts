@@ -1,5 +1,4 @@
 import {
-  type EndpointName,
   type ReplyOf,
   type V1EndpointName,
   type V1ReplyOf,
@@ -9,6 +8,7 @@ import {
 } from '@rrmq/contract';
 import { outcomeOfStatus } from '@rrmq/contract/internal';
 import { isProblemCode, parseProblem, parseRootBody, replyParser } from '../common/api-schemas.ts';
+import type { RootCall } from '../common/api-summary.computed.ts';
 import { asSentence, RrmqError } from '../common/error.ts';
 import type { Parse } from '../common/exact-json.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';
@@ -43,7 +43,7 @@ export function failed(error: RrmqError, leaderHint?: string): Failure {
 }
 
 /** Parses a root API response using the endpoint's schema. Never throws. */
-export function parseRootReply<Name extends EndpointName>(
+export function parseRootReply<Name extends RootCall>(
   name: Name,
   reply: RawReply,
   parseText?: Parse,

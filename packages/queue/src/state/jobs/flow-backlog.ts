@@ -14,7 +14,7 @@ export const ALL_FLOWS = 0;
 export const ownerOf = (task: FlowTask): number => (task.kind === 'scan' ? ALL_FLOWS : task.flow);
 
 /** A `flowTurn` row is keyed by this value minus the turn's number, so that the newest of equal turns comes first. */
-export const TURN_NUMBER_END = 2 ** 52;
+const TURN_NUMBER_END = 2 ** 52;
 
 export interface TurnRow {
   readonly flow: number;
