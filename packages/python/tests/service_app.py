@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from kill_after_app import note, wait_for_file
@@ -104,6 +105,15 @@ def start(urls: str, topic: str) -> rrmq.Worker:
 
 def start_timed(urls: str, topic: str) -> rrmq.Worker:
     return rrmq.connect(urls).topic(topic).start(handle, job_timeout=(MIRRORS - 1) * SIGNAL_SECONDS)
+
+
+async def start_parallel(urls: str, topic: str) -> rrmq.AsyncWorker:
+    async def handle(job: rrmq.AsyncJob[str]) -> None:
+        fetch = partial(asyncio.to_thread, subprocess.run, "false", check=True)
+        steps = (job.step(f"mirror-{index}", lambda: fetch()) for index in range(MIRRORS))
+        await asyncio.gather(*steps, return_exceptions=True)
+
+    return rrmq.connect_async(urls).topic(topic).start(handle)
 
 
 async def start_async(urls: str, topic: str) -> rrmq.AsyncWorker:

@@ -94,9 +94,9 @@ def counts_a_failure(story: Story, body: str, stop: Callable[[Story], None] | No
     assert "crash" not in (story.finish(0) if stop else story.end())
 
 
-def excuses_the_wait_for_a_signal(story: Story) -> None:
+def excuses_the_wait_for_a_signal(story: Story, function: str) -> None:
     id = story.topic.publish("mirrors", max_failures=1).id
-    story.start("service_app:start_timed")
+    story.start(f"service_app:{function}")
     assert story.wait_for(id, "completed")["deliveries"] == 1
     story.end()
 
@@ -130,7 +130,12 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     "counts a failure after a signal to the command alone": partial(
         counts_a_failure, body="run", stop=lambda story: story.process.terminate()
     ),
-    "does not count the wait for a signal toward the timeout": excuses_the_wait_for_a_signal,
+    "does not count the wait for a signal toward the timeout": partial(
+        excuses_the_wait_for_a_signal, function="start_timed"
+    ),
+    "completes a job whose steps wait for a signal together": partial(
+        excuses_the_wait_for_a_signal, function="start_parallel"
+    ),
     "counts a failure after Ctrl-C": partial(
         counts_a_failure, body="run", stop=lambda story: os.killpg(story.process.pid, signal.SIGINT)
     ),
