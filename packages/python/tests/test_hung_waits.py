@@ -195,7 +195,7 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     },
     **{
         f"releases a parent in {way} for a retry": partial(releases_the_parent, way=way)
-        for way in ("call", "call_many", "grandchild", "dedup", "poll", "output")
+        for way in ("call", "call_many", "grandchild", "dedup", "poll", "pairs of reads", "output")
     },
     "releases an async parent for a retry": partial(releases_the_parent, way="wait_for", task="async-parent"),
     "keeps the order of the child's key": partial(keeps_the_order_of_a_key, way="call"),

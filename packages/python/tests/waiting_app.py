@@ -50,6 +50,11 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
             time.sleep(0.1)
         return jobs.wait_for(message.id)
 
+    def poll_in_pairs(id: str) -> object:
+        while jobs.message(id).state != "completed" and jobs.message(id).state != "dead":
+            time.sleep(3)
+        return jobs.wait_for(id)
+
     def follow(id: str) -> object:
         list(jobs.output(id))
         return jobs.wait_for(id)
@@ -72,6 +77,7 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
             "freeze": lambda: jobs.wait_for(publish()),
             "dedup": lambda: publish() and jobs.wait_for("dedup:child"),
             "poll": lambda: poll(publish()),
+            "pairs of reads": lambda: poll_in_pairs(publish()),
             "output": lambda: follow(publish()),
             "pool": lambda: in_pool(publish()),
             "behind": lambda: publish() and jobs.publish_and_wait(body, **options),
