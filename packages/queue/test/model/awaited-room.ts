@@ -56,9 +56,8 @@ function freeStalledTopics(
   const stalled = state.topics.filter((topic) => {
     const states = new Set(topic.held.map(({ status }) => status.state));
     const isAwaited = needs.some((need) => need.topic === topic.name) && !topic.paused.publishing;
-    return (
-      isAwaited && states.has('ready') && !states.has('leased') && topic.unblocked().length === 0
-    );
+    const mayMove = states.has('leased') || states.has('delayed') || topic.keyUses.size > 0;
+    return isAwaited && states.has('ready') && !mayMove && topic.unblocked().length === 0;
   });
   for (const topic of stalled)
     for (const claim of claims) if (claim.topic === topic) topic.heldKeys.giveWay(claim);

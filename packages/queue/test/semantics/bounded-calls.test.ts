@@ -163,6 +163,35 @@ describeRules('a call into a bounded topic', (start) => {
     }
   });
 
+  it('keeps the key of its job while another job of the full topic waits for a retry', async () => {
+    const t = await awaitingOwnTopic({ text: 'other' });
+    expect(t.receive()).toEqual(['other']);
+    t.nack('other', { delayMs: 3000 });
+    t.at += 1000;
+    t.advance();
+    expect(t.receive()).toEqual([]);
+    t.at += 2000;
+    t.advance();
+    expect(t.receive(2)).toEqual(['other']);
+  });
+
+  it('keeps the key of its job while another job of the full topic waits for the rate of its key', async () => {
+    const t = await awaitingOwnTopic({ text: 'other', key: 'slow' });
+    const rate = { limit: 1, periodMs: 3000, burst: 1 };
+    const keys = { concurrency: 1, rate, exceptions: [] };
+    t.update({ holdsKeysDuringCalls: true, limits: { maxMessages: 3 }, keys });
+    t.advance();
+    expect(t.receive()).toEqual(['other']);
+    t.ack('other');
+    t.publish({ text: 'later', key: 'slow' });
+    t.at += 1000;
+    t.advance();
+    expect(t.receive()).toEqual([]);
+    t.at += 2000;
+    t.advance();
+    expect(t.receive(2)).toEqual(['later']);
+  });
+
   it('leaves out its unpublished children when it is closed, and no longer follows the others', async () => {
     const t = await filled();
     setClosed(t, true);

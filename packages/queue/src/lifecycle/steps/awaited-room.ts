@@ -40,10 +40,12 @@ export function checkRoom(state: QueueState, flow: number): boolean {
   return false;
 }
 
-/** Returns whether a topic's ready jobs all wait for their keys, while none of its jobs is running. */
-const isStalled = ({ ready, leases, paused }: Topic): boolean =>
+/** Returns whether a topic's ready jobs all wait for their keys, while no lease, delay or rate is about to end. */
+const isStalled = ({ ready, leases, delayed, jobs, keyRates, paused }: Topic): boolean =>
   !paused.publishing &&
   leases.size === 0 &&
+  delayed.count === (jobs?.waiting ?? 0) &&
+  keyRates.count === 0 &&
   ready.count > 0 &&
   ready.count === ready.keys.counts.blockedCount;
 
