@@ -101,6 +101,7 @@ const tags: Readonly<Record<string, string>> = {
   caller: 'Tokens',
   node: 'Cluster',
   waits: 'Messages',
+  ready: 'Messages',
   search: 'Messages',
   count: 'Messages',
   export: 'Messages',
