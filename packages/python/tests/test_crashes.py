@@ -185,8 +185,8 @@ def test_a_job_whose_lease_expires_before_its_response_is_read_does_not_start(
     attempt, has_frozen = Transport._attempt, threading.Event()
     crashes: list[int] = []
 
-    async def read_late(*arguments: Any) -> Any:
-        response = await attempt(*arguments)
+    async def read_late(*arguments: Any, **options: Any) -> Any:
+        response = await attempt(*arguments, **options)
         if b'"token"' in response.content and not has_frozen.is_set():
             has_frozen.set()
             await asyncio.to_thread(cluster.wait_for_state, topic.name, id, "ready")

@@ -23,8 +23,8 @@ def test_a_response_in_flight_does_not_overtake_released_jobs(
     is_resumed = threading.Event()
     started: list[int] = []
 
-    async def receive_slowly(*arguments: Any) -> Any:
-        response = await attempt(*arguments)
+    async def receive_slowly(*arguments: Any, **options: Any) -> Any:
+        response = await attempt(*arguments, **options)
         if started and b'"token"' in response.content:
             is_held.set()
             await asyncio.to_thread(is_resumed.wait, 60)
