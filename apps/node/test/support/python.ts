@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 const cwd = fileURLToPath(new URL('../../../../packages/python', import.meta.url));
 
 /** A last resort for a hung test. One command runs all the tests, which takes six minutes on a slow machine. */
-const COMMAND_MS_MAX = 15 * 60_000;
+const COMMAND_MS_MAX = 30 * 60_000;
 export const TEST_MS_MAX = COMMAND_MS_MAX + 60_000;
 
 /** Runs a module in the Python SDK's folder, and returns its output if it fails. */
