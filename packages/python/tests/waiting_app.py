@@ -3,6 +3,7 @@
 import asyncio
 import ctypes
 import gc
+import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -12,26 +13,47 @@ from kill_after_app import freeze, note, wait_for_file
 
 import rrmq
 from rrmq._messages.delivery import Delivery
+from rrmq._messages.waits import waits
 
 TIMEOUT_SECONDS = 0.5
 NEIGHBOR_SECONDS = 4
+
+
+def watch_waits() -> threading.Event:
+    """Returns an event that is set once the supervisor has been told about a wait."""
+    is_reported, report = threading.Event(), waits.on_change
+
+    def report_and_tell(wait: Any) -> None:
+        assert report
+        report(wait)
+        is_reported.set()
+
+    waits.on_change = report_and_tell
+    return is_reported
 
 
 def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
     client = rrmq.connect(urls)
     jobs = client.topic(topic)
     async_jobs = rrmq.connect_async(urls).topic(topic)
+    # A parent that is frozen before its wait begins is an ordinary neighbor, which delays the kill.
+    parent_waits = watch_waits()
 
     @jobs.task(name="child", timeout=TIMEOUT_SECONDS)
     def child(way: str) -> str:
         """Hangs in its first attempt."""
         if note("child") == 1:
-            freeze() if way == "freeze" else time.sleep(120)
+            if way == "freeze":
+                parent_waits.wait()
+                freeze()
+            time.sleep(120)
         return "result"
 
     @jobs.task(name="blocking-child", timeout=TIMEOUT_SECONDS)
     async def blocking_child(way: str) -> str:
         note("child")
+        while way == "wait_for" and not parent_waits.is_set():
+            await asyncio.sleep(0.005)
         time.sleep(120)
         return "result"
 
