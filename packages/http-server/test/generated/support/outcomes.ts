@@ -1,6 +1,11 @@
 import { type SettleBody, tokensOf } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
-import { isDroppedResult } from '@rrmq/queue/internal';
+import {
+  isDroppedResult,
+  isTypedResult,
+  readResultTypes,
+  withoutResultTypes,
+} from '@rrmq/queue/internal';
 import type { Lease, Request, ResponseBody } from './client.ts';
 import type { Listing } from './contents.ts';
 import type { Report } from './rules.ts';
@@ -21,7 +26,7 @@ export interface Exchange {
 interface Outcome {
   readonly order: number;
   readonly kind: 'acked' | 'removed';
-  /** The result of an ack as JSON text. */
+  /** The result of an ack and its types, each as a line of JSON text. */
   readonly result?: string | undefined;
   /** The log time of an ack. */
   readonly at?: number;
@@ -136,11 +141,7 @@ export class Outcomes {
       ...(step?.state === 'completed' ? [flows.result(flow, position)] : []),
       ...(message?.state === 'completed' ? [message.completion?.result] : []),
     ];
-    if (
-      results.some(
-        (result) => (isDroppedResult(result) ? DROPPED : result?.toString()) !== outcome.result,
-      )
-    )
+    if (results.some((result) => describeStored(result) !== outcome.result))
       this.#report('finality', `Message ${id} does not have the result of its ack.`);
     outcome.isRetained &&= this.#mustRetain(id, outcome);
     if (outcome.isRetained && message === undefined)
@@ -164,17 +165,30 @@ export class Outcomes {
     const settlements = settlementsOf(request);
     const tokens = tokensOf(settlements);
     for (const ack of settlements.ack ?? []) {
-      const { token, result, droppedResult }: Exclude<typeof ack, string> =
+      const { token, result, resultTypes, droppedResult }: Exclude<typeof ack, string> =
         typeof ack === 'string' ? { token: ack } : ack;
       const [settled, ...others] = response.settled?.filter((each) => each.token === token) ?? [];
       // The response does not show which part of a batch, or which use of a token, an outcome belongs to.
       const isUnique = others.length === 0 && tokens.indexOf(token) === tokens.lastIndexOf(token);
       if (settled?.ok !== true || !isUnique) continue;
-      const text = result === undefined ? droppedResult && DROPPED : JSON.stringify(result);
+      const text =
+        result === undefined
+          ? droppedResult && DROPPED
+          : joinLines([result, resultTypes].map((each) => JSON.stringify(each)));
       for (const id of this.#leases.get(token)?.ids ?? [])
         yield { id, isRepeat: settled.already === true, result: text };
     }
   }
+}
+
+const joinLines = (lines: readonly (string | undefined)[]): string => lines.join('\n');
+
+/** Returns a stored result in the form of `Outcome.result`. */
+function describeStored(stored: Buffer | undefined): string | undefined {
+  if (stored === undefined) return undefined;
+  if (isDroppedResult(stored)) return DROPPED;
+  const types = isTypedResult(stored) ? readResultTypes(stored).toString() : undefined;
+  return joinLines([withoutResultTypes(stored).toString(), types]);
 }
 
 /** Returns the ID of the message in which a response has shown a job, or else the ID of the job. */

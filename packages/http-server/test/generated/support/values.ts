@@ -1,4 +1,4 @@
-import { RESULT_BYTES_MAX } from '@rrmq/contract';
+import { CHILD_DIGEST_CHARS, RESULT_BYTES_MAX } from '@rrmq/contract';
 import { tokenSchema } from '@rrmq/contract/internal';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
@@ -193,6 +193,7 @@ export class Values {
     const record = fc.record(Object.fromEntries(fields), { noNullPrototype: true });
     if (all.includes('reopen'))
       return fc.tuple(record, fc.nat(STEP_FORMS.length)).map((each) => withValidForm(...each));
+    if (all.includes('digests')) return record.map(withFittingDigests);
     // Only `accept` takes these fields, so they would make most other bulk requests invalid.
     if (all.includes('action') && all.includes('differences'))
       return record.map(({ differences, matchByPosition, ...body }) =>
@@ -252,6 +253,17 @@ function withValidForm(step: Record<string, unknown>, index: number): Record<str
   if (form === undefined) return step;
   const [kind, fields] = form;
   return { ...Object.fromEntries(['name', ...fields].map((field) => [field, step[field]])), kind };
+}
+
+/** Gives each child a digest, because a step with any other number of digests is invalid. */
+function withFittingDigests(children: Record<string, unknown>): Record<string, unknown> {
+  const { total, digests } = children as { total: number; digests?: { each: string } };
+  if (digests === undefined || total > LONG_BATCH) return children;
+  const length = total * CHILD_DIGEST_CHARS;
+  return {
+    ...children,
+    digests: { ...digests, each: digests.each.padEnd(length, 'A').slice(0, length) },
+  };
 }
 
 /** Returns the bounds of a number, and a few ordinary values for its unit. */
