@@ -15,6 +15,7 @@ from test_kill_after import Story, play_stories
 from waiting_app import NEIGHBOR_SECONDS
 
 from rrmq._command.blocked_waits import SEARCH_PAUSE_SECONDS
+from rrmq._messages.waits import Waits
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Only Linux lists a process's descendants.")
 
@@ -152,9 +153,9 @@ def runs_a_coroutine_that_could_not_start(story: Story) -> None:
     story.end()
 
 
-def spares_a_job_that_has_stopped_reading(story: Story) -> None:
+def spares_a_job_that_has_stopped_reading(story: Story, task: str) -> None:
     start(story)
-    assert_completed(story, story.enqueue("checker"), "result", 1)
+    assert_completed(story, story.enqueue(task), "result", 1)
     story.end()
 
 
@@ -211,7 +212,10 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
         for way in ("call", "wait_for")
     },
     "stops the timeout of a parent that waits for a retry": stops_the_timeout_of_the_parent,
-    "spares a job that has stopped reading the hung one": spares_a_job_that_has_stopped_reading,
+    **{
+        f"spares a {task} that has stopped reading": partial(spares_a_job_that_has_stopped_reading, task=task)
+        for task in ("checker", "late-checker")
+    },
     "fails a job that publishes another hung job in each run": partial(bounds_the_reruns, dedup_id=""),
     "releases a job for every attempt of one hung job": partial(bounds_the_reruns, dedup_id="child"),
     "forgets the jobs that have read another": forgets_the_jobs_that_have_read_another,
@@ -248,3 +252,17 @@ def outcomes(
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_the_command(outcomes: dict[str, Future[None]], name: str) -> None:
     outcomes[name].result()
+
+
+def test_a_loop_that_reads_in_pairs_waits_during_its_pause(monkeypatch: pytest.MonkeyPatch) -> None:
+    now = 0.0
+    monkeypatch.setattr("rrmq._messages.waits.monotonic", lambda: now)
+    waits = Waits()
+    waits.on_change = lambda wait: None
+    for seconds in (0, 0.01, 30, 0.01):
+        now += seconds
+        waits.note_read("jobs", "1", is_finished=False)
+    now += 30
+    assert len(waits.list_open()) == 1
+    now += 60
+    assert waits.list_open() == []

@@ -12,6 +12,7 @@ from typing import Any
 from kill_after_app import freeze, note, wait_for_file
 
 import rrmq
+from rrmq._command.protocol import EXIT_SECONDS
 from rrmq._messages.delivery import Delivery
 from rrmq._messages.waits import waits
 
@@ -157,6 +158,18 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
         time.sleep(NEIGHBOR_SECONDS)
         jobs.message(id)
         time.sleep(NEIGHBOR_SECONDS)
+        return "result"
+
+    @jobs.task(name="late-checker")
+    def late_checker() -> str:
+        """Looks at a hung job twice in a row, and once more in the middle of other work."""
+        id = jobs.publish({"args": ["sleep"]}, name="child", max_failures=2).id
+        time.sleep(2)
+        jobs.message(id)
+        jobs.message(id)
+        time.sleep(EXIT_SECONDS + 1)
+        jobs.message(id)
+        time.sleep(2)
         return "result"
 
     @jobs.task(name="count-jobs")

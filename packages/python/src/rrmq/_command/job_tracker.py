@@ -73,8 +73,6 @@ class JobTracker:
         self._waits: dict[int, _Wait] = {}
         # The waits that depend on a hung job of this child, and from when they no longer delay its kill.
         self.blocked: dict[int, float] = {}
-        # That time for each polling loop. It outlasts `blocked`, which loses a loop that pauses unevenly.
-        self._poll_deadlines: dict[int, float] = {}
         # The calls of the handlers that have such a wait.
         self._blocked_calls: set[object] = set()
         # The waiting jobs that the kill fails, because they have run again too often.
@@ -104,21 +102,17 @@ class JobTracker:
     def note_wait(self, key: int, job_id: str, target: JobRef | None, ends_at: float | None) -> None:
         if ends_at == 0:
             self._waits.pop(key, None)
-            self._poll_deadlines.pop(key, None)
         else:
             self._waits[key] = _Wait(job_id, target, ends_at or math.inf, monotonic() if ends_at else None)
 
     def note_blocked(self, found: Mapping[int, list[Entry]]) -> None:
         """Takes the hung jobs that each wait depends on."""
         previous, self.blocked = self.blocked, {}
-        # A handler that only reads gets time to end, and the child gets time to report a final failure.
-        deadline = monotonic() + EXIT_SECONDS
         for key, hung in found.items():
-            if key in self._waits and self._waits[key].polled_at is not None:
-                self.blocked[key] = self._poll_deadlines.setdefault(key, deadline)
-            else:
-                is_final = all(each.has(FINAL) for each in hung)
-                self.blocked[key] = previous.get(key, deadline) if is_final else 0
+            is_poll = key in self._waits and self._waits[key].polled_at is not None
+            # The child gets time to report a final failure, and a handler that only reads gets time to end.
+            is_patient = is_poll or all(each.has(FINAL) for each in hung)
+            self.blocked[key] = previous.get(key, monotonic() + EXIT_SECONDS) if is_patient else 0
 
     def list_blocking(self) -> list[Entry]:
         """Returns the hung jobs that have no outcome until the child is killed."""

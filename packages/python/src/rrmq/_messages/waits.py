@@ -79,8 +79,11 @@ class Waits:
             if is_finished:
                 return self.end(wait)
             self._polls[subject] = (wait, now)
-            if read_at is not None:
-                wait.ends_at = now + 2 * (now - read_at) + POLL_SLACK_SECONDS
+            if read_at is None:
+                wait.ends_at = now
+            else:
+                # A loop can read several times before each pause, so a quick read never shortens the wait.
+                wait.ends_at = max(wait.ends_at, now + 2 * (now - read_at) + POLL_SLACK_SECONDS)
                 self._announce(wait)
             if len(self._polls) > POLLS_MAX:
                 self.end(self._polls.pop(next(iter(self._polls)))[0])
