@@ -1,5 +1,5 @@
-import type { NewMessage, RrmqClient, RrmqError } from '@rrmq/client';
-import { parseExact } from '@rrmq/client/internal';
+import type { NewMessage, PublishReceipt, RrmqClient, RrmqError } from '@rrmq/client';
+import { DEAD_DUPLICATES, type DeadDuplicateOptions, parseExact } from '@rrmq/client/internal';
 import { GENERATED_ID_PREFIX } from './schema.ts';
 import { LEASE_MS, type Outcome, type Row } from './store.ts';
 import { waitAtMost } from './waiting.ts';
@@ -200,9 +200,14 @@ export class Batch {
     if (startedMs - this.#claimedMs >= LEASE_MS) return false;
     if (rows.length === 0) return true;
     const messages = rows.map(parseMessage);
+    // Skipping one row of several would let the later rows of its key overtake it.
+    const options: DeadDuplicateOptions = {
+      ...CALL,
+      [DEAD_DUPLICATES]: rows.length > 1 ? 'refuse' : 'quiet',
+    };
+    let receipt: PublishReceipt | undefined;
     try {
-      await this.#settings.client.topic(this.#topic).publishMany(messages, CALL);
-      return true;
+      [receipt] = await this.#settings.client.topic(this.#topic).publishMany(messages, options);
     } catch (error) {
       const { outcome, published = 0 } = inspect(error);
       for (const row of outcome === 'unknown' ? rows : rows.slice(0, published)) {
@@ -210,6 +215,23 @@ export class Batch {
       }
       throw error;
     }
+    if (rows[0] !== undefined && receipt?.deadLetter !== undefined)
+      await this.#checkDeadLetter(rows[0], receipt);
+    return true;
+  }
+
+  /** Throws unless the dead letter that has the ID of a row is the job that an earlier attempt has published for it. */
+  async #checkDeadLetter(row: Row, { deadLetter, publishedAt }: PublishReceipt): Promise<void> {
+    const sentAtMs = this.#sentAtMs.get(row);
+    if (sentAtMs !== undefined) {
+      const isOwnJob =
+        publishedAt === undefined
+          ? await this.#isInTopic(row, sentAtMs)
+          : Date.parse(publishedAt) >= sentAtMs;
+      if (isOwnJob) return;
+    }
+    const text = `The dead letter "${deadLetter}" has the same deduplication ID. Delete either that job or the row.`;
+    throw Object.assign(new Error(text), { code: 'duplicate-of-dead-letter' });
   }
 
   /** Decides whether to publish a row, given that the topic may have forgotten an earlier publish of it. */

@@ -610,6 +610,20 @@ def test_only_committed_messages_are_published_as_they_were_at_the_call(
     assert cluster.stats(topic.name)["published"] == 2
 
 
+def test_a_dead_letter_does_not_stop_the_other_messages_of_a_commit(
+    cluster: Cluster, topic: rrmq.Topic, caplog: pytest.LogCaptureFixture
+) -> None:
+    id = topic.publish("wrong", dedup_id="dead").id
+    [job] = cluster.api("POST", f"topics/{topic.name}/receive", max=1)["messages"]
+    cluster.api("POST", f"topics/{topic.name}/reject", tokens=[job["token"]])
+    with transaction.atomic():
+        publish_on_commit(topic, "right", dedup_id="dead")
+        publish_on_commit(topic, "other")
+    assert (cluster.stats(topic.name)["ready"], f'"{id}"' in caplog.text) == (1, True)
+    with pytest.raises(rrmq.RrmqError, match=id):
+        publish_on_commit(topic, "outside a transaction", dedup_id="dead")
+
+
 def test_mistakes_are_reported_before_the_commit(cluster: Cluster, topic: rrmq.Topic) -> None:
     numbers: Any = get_client().topic(topic.name, schema=int)
     with transaction.atomic():

@@ -19,6 +19,8 @@ export interface PendingPublish {
   /** The keys that order the messages. */
   readonly keys: readonly string[];
   readonly hasDedupId: boolean;
+  /** Whether the duplicate of a dead letter must fail all of the messages. */
+  readonly refusesDead: boolean;
   /**
    * Returns a slice of up to `count` messages. A group is sent in slices if publishing the whole group at once would
    * create too many copies for subscribers. This property is `undefined` for a single `publish` call.

@@ -8,6 +8,7 @@ import { performance } from '../platform/timers.ts';
 import { type ApiCaller, ACCEPT_BYTES } from '../transport/api-caller.ts';
 import { CallScope } from '../transport/call-scope.ts';
 import { type ReplyBody, parseJson } from '../transport/reply.ts';
+import { SKIP_DEAD } from './dead-duplicates.ts';
 import {
   type Part,
   type PendingPublish,
@@ -244,6 +245,9 @@ export class PublishBatch {
     const detached = contents.flatMap((content) => content.detached);
     if (detached.length > 0) Object.assign(headers, ACCEPT_BYTES);
     headers[names.prefer] = isEarly ? 'return=minimal, sequence=wait' : 'return=minimal';
+    const { publishes } = this;
+    if (publishes.some((each) => each.hasDedupId) && !publishes.some((each) => each.refusesDead))
+      headers[names.prefer] += `, ${SKIP_DEAD}`;
     const { count } = this;
     const { error: earlier } = this.#earlyFailure ?? {};
     let mayBeApplied = this.hasFailedEarly;

@@ -39,6 +39,7 @@ export interface PublisherOptions {
  * delay other publishes. Each lane is a `Publisher` that sends one request at a time and has no lanes of its own.
  */
 export class Publisher {
+  readonly topic: string;
   readonly #options: PublisherOptions;
   readonly #senders: Sender[] = [];
   readonly #keyed = new PublishQueue();
@@ -54,6 +55,7 @@ export class Publisher {
   #alarm: Timer | undefined;
 
   constructor(options: PublisherOptions) {
+    this.topic = options.topic;
     this.#options = options;
   }
 

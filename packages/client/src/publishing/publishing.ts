@@ -22,6 +22,12 @@ import { randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { isPlain } from '../transport/body-json.ts';
+import {
+  DEAD_DUPLICATES,
+  type DeadDuplicateOptions,
+  findSkipError,
+  warnOfSkipped,
+} from './dead-duplicates.ts';
 import type { Part, PendingPublish } from './pending-publish.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
 import { ValidationQueue } from './validation-queue.ts';
@@ -84,8 +90,11 @@ export class Publishing {
       checkSize(detached);
       const keys = orderingKeysOf(options);
       const hasDedupId = options.dedupId !== undefined;
-      const take: PendingPublish['resolve'] = (receipts, first) =>
-        resolve(receiptAt(receipts, first));
+      const take: PendingPublish['resolve'] = (receipts, first) => {
+        const receipt = receiptAt(receipts, first);
+        if (receipt.deadLetter === undefined) resolve(receipt);
+        else reject(findSkipError('message', [receipt]));
+      };
       this.#add(publisher, options, {
         text,
         detached,
@@ -112,12 +121,14 @@ export class Publishing {
     const keep: Part['onPublished'] = (receipts) => {
       for (const receipt of receipts) all.push(receipt);
     };
-    for (const bundle of bundlesOf(traced)) {
-      try {
+    try {
+      for (const bundle of bundlesOf(traced))
         await this.#publishBundle(publisher, bundle, options, keep);
-      } catch (error) {
-        throw all.length === 0 ? error : withCount(error, all.length);
-      }
+    } catch (error) {
+      throw all.length === 0 ? error : withCount(error, all.length);
+    } finally {
+      const source = `A batch for topic ${JSON.stringify(publisher.topic)}`;
+      warnOfSkipped(source, findSkipError('message', all), options);
     }
     return all;
   }
@@ -148,7 +159,8 @@ export class Publishing {
     });
   }
 
-  #add(publisher: Publisher, { timeoutMs, signal }: CallOptions, content: Content): void {
+  #add(publisher: Publisher, options: DeadDuplicateOptions, content: Content): void {
+    const { timeoutMs, signal } = options;
     const { pending } = this.#options.api;
     const { text, detached, count, keys, hasDedupId, cut, resolve, reject } = content;
     const chars = charsOf(content);
@@ -161,6 +173,7 @@ export class Publishing {
       count,
       keys,
       hasDedupId,
+      refusesDead: options[DEAD_DUPLICATES] === 'refuse',
       cut,
       timeoutMs: limitMs,
       deadlineMs: performance.now() + limitMs,

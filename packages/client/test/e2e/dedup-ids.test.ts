@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { startEmbedded } from '@rrmq/test-support/embedded';
 import { until } from '@rrmq/test-support/until';
@@ -17,9 +17,9 @@ afterAll(async () => {
 
 const HELD = { dedupId: 'invoice-7' };
 
-/** Creates a topic in which a dead letter has the ID `HELD` after its window. */
+/** Creates a topic in which a dead letter has the ID `HELD`. */
 async function withDeadLetter(name: string) {
-  await client.topics.create(name, { dedupMs: 0 });
+  await client.topics.create(name);
   const topic = client.topic(name);
   const { id } = await topic.publish('wrong', HELD);
   const [job] = await topic.receive();
@@ -39,14 +39,51 @@ it('fails only the publish whose ID a dead letter has, and names that job', asyn
   expect(await topic.publish('right', HELD)).toMatchObject({ duplicate: false });
 });
 
-it('does not repeat a job whose follow-up has the ID of a dead letter', async () => {
-  const { topic, id } = await withDeadLetter('follow-ups');
-  const parent = await topic.publish('parent');
-  await using _ = topic.consume((job) => job.publish(topic, 'right', HELD), {
-    onError: () => undefined,
-  });
-  await until('the parent is dead', async () => (await topic.message(parent.id)).state === 'dead');
-  expect((await topic.message(parent.id)).history).toMatchObject([
-    { kind: 'rejected', reason: expect.stringContaining(`job ${id}`) },
+it('skips only that message in a batch, and warns', async () => {
+  const { topic, id } = await withDeadLetter('batches');
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const messages = [{ body: 1 }, { body: 2, ...HELD }, { body: 3, dedupId: 'other' }];
+  const receipts = await topic.publishMany(messages);
+  expect(receipts.map((each) => [each.duplicate, each.deadLetter])).toEqual([
+    [false, undefined],
+    [true, id],
+    [false, undefined],
   ]);
+  expect(warn.mock.calls).toMatchObject([
+    [expect.stringContaining(`"${id}"`), { code: 'RRMQ_DEAD_DUPLICATE' }],
+  ]);
+  warn.mockRestore();
+});
+
+it('acks a received job without the follow-up that has that ID, and warns', async () => {
+  const { topic, id } = await withDeadLetter('follow-ups');
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  await topic.publishMany([{ body: 'first' }, { body: 'second' }]);
+  const [first, second] = await topic.receive({ max: 2 });
+  const publish = [
+    { topic, body: 'other' },
+    { topic, body: 'right', ...HELD },
+  ];
+  await first?.ack({ publish });
+  expect(await topic.settle({ ack: [{ token: second?.token ?? '', publish }] })).toMatchObject([
+    { ok: true, skipped: [{ position: 1, deadLetter: id }] },
+  ]);
+  expect((await client.topics.get(topic.name)).stats).toMatchObject({
+    ready: 2,
+    leased: 0,
+    dead: 1,
+  });
+  const warning = [expect.stringContaining(`"${id}"`), { code: 'RRMQ_DEAD_DUPLICATE' }];
+  expect(warn.mock.calls).toMatchObject([warning, warning]);
+  warn.mockRestore();
+});
+
+it('warns of a skipped follow-up if the consumer has no onError', async () => {
+  const { topic, id } = await withDeadLetter('consumers');
+  const warn = jest.spyOn(process, 'emitWarning').mockImplementation(() => undefined);
+  const parent = await topic.publish('parent');
+  await using _ = topic.consume((job) => job.publish(topic, 'right', HELD));
+  const [text] = await until('the consumer warns', () => warn.mock.calls[0]);
+  expect(text).toMatch(new RegExp(`job ${parent.id} .* the dead letter "${id}"`));
+  warn.mockRestore();
 });

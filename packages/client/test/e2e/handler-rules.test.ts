@@ -58,6 +58,7 @@ const RULES = {
     'An error in `onCompleted` changes nothing, and an `onDead` that throws is retried.',
   instrumentation: 'An error in tracing affects no job, step, publish or worker.',
   crashes: 'With `maxCrashes`, a crash does not count as a failure.',
+  'dead-duplicates': "A dead letter's deduplication ID affects only the one follow-up that has it.",
   unique: "A job with `dedupUntil: 'started'` runs after the latest request, with the latest body.",
   updates: '`job.update` changes the job for later attempts only.',
   output:

@@ -132,6 +132,11 @@ const replaced = [
   'Present if the duplicate replaced the earlier job, because of `onDuplicate`.',
 ] as const;
 
+const deadLetter = [
+  anyString.exactOptional(),
+  'ID of the dead letter that has the `dedupId`. The message was skipped, and neither job will run. Present only with `Prefer: dead-duplicates=skip`.',
+] as const;
+
 /** The response to a publish request, with one result per message. */
 export const publishedSchema = object({
   messages: [
@@ -151,6 +156,7 @@ export const publishedSchema = object({
           'True if the message was published earlier and was not added again.',
         ],
         replaced,
+        deadLetter,
       }),
     ),
     'One result per message, in request order.',
@@ -178,6 +184,7 @@ export const publishedRangesSchema = object({
           'True if the messages were published earlier and were not added again.',
         ],
         replaced,
+        deadLetter,
         count: [integer, 'Number of messages in the range.'],
       }),
     ),
@@ -195,6 +202,14 @@ export const publishedLinesSchema = object({
   replaced: [
     integer.exactOptional(),
     'Number of those duplicates that replaced an earlier job. Omitted if it is 0.',
+  ],
+  deadDuplicates: [
+    integer.exactOptional(),
+    'Number of those duplicates whose `dedupId` belongs to a dead letter. Omitted if it is 0.',
+  ],
+  deadLetters: [
+    z.array(anyString).exactOptional(),
+    `IDs of the dead letters for the first ${MESSAGES_PER_CALL_MAX} of those duplicates, in order.`,
   ],
 });
 
@@ -232,7 +247,7 @@ export const publishingEndpoints = {
     summary: 'Publishes one message or a batch of messages. A batch is published atomically.',
     notes: `Send a single message object, or \`{"messages":[…]}\` for a batch. Returns 201 if any message was added, or 200 if all of them were duplicates. To retry safely, use one of the following: a \`dedupId\` on each message, an \`Idempotency-Key\` header, or the \`Producer-*\` headers.
 
-**Dead letters.** If a dead letter still has a \`dedupId\` after the deduplication window, the request fails with \`duplicate-of-dead-letter\`. The error's \`deadLetter\` field names that job.
+**Dead letters.** If a dead letter has the \`dedupId\` of a message, the request fails with \`duplicate-of-dead-letter\`, and the error's \`deadLetter\` field names that job. To publish the other messages instead, send \`Prefer: dead-duplicates=skip\`. The result of each skipped message then has a \`deadLetter\` field, which you must check. The response to an NDJSON upload lists these jobs in \`deadLetters\`.
 
 **Unique jobs.** With \`dedupUntil\`, a \`dedupId\` is taken only while its newest job is unfinished (\`finished\`) or has not started (\`started\`). A prefetched job has not started. To debounce, combine \`"dedupUntil":"started"\`, \`"onDuplicate":"replace"\` and \`delayMs\`. The \`key\` then defaults to the \`dedupId\`, so that the latest body runs last. The ID can be free again by the time you retry such a request, so send an \`Idempotency-Key\` too. A topic with subscribers rejects \`replace\`, because their copies cannot be replaced. It also rejects \`dedupUntil\` if \`onCopied\` removes the job, or if an earlier job holds the ID because the topic has never had a consumer. In these cases, a follow-up message of an ack is added as a new job instead.
 

@@ -236,6 +236,8 @@ const settlement = z.union([
      * omitted if the request has an `Idempotency-Key`.
      */
     paused: z.literal(true).exactOptional(),
+    /** The messages that an ack has not published, each with its position in `publish` and the dead letter that has its `dedupId`. */
+    skipped: z.array(object({ position: integer, deadLetter: anyString })).exactOptional(),
   }),
   object({
     token: anyString,
@@ -286,7 +288,7 @@ export const settlingEndpoints = {
     summary:
       'Settles deliveries in one request, using any combination of `progress`, `ack`, `nack`, `release`, `reject` and `extend`.',
     notes:
-      'Each settlement succeeds or fails independently, and the status is 200 even if some fail. Check `ok` in each result. Repeating an ack, nack, release or reject succeeds with `already: true`.\n\nA failed result has a `code`. `lease-lost` means that the lease expired, so another consumer may have the message. An ack still succeeds after the expiry, until the message is delivered again, changed, removed or dead. `cancelled` means that the message was deleted or rejected by another request. `settled-otherwise` means that the delivery was already settled in a different way. `invalid-token` means that the token is not valid for this topic.\n\nIf an ack cannot publish all of its messages, it fails with `unknown-target`, `paused`, `topic-full`, `message-too-large`, `too-many-copies` or `duplicate-of-dead-letter`. The last one names the dead letter in `deadLetter`. A failed ack publishes nothing and does not end the lease. A repeated ack publishes nothing either.',
+      'Each settlement succeeds or fails independently, and the status is 200 even if some fail. Check `ok` in each result. Repeating an ack, nack, release or reject succeeds with `already: true`.\n\nA failed result has a `code`. `lease-lost` means that the lease expired, so another consumer may have the message. An ack still succeeds after the expiry, until the message is delivered again, changed, removed or dead. `cancelled` means that the message was deleted or rejected by another request. `settled-otherwise` means that the delivery was already settled in a different way. `invalid-token` means that the token is not valid for this topic.\n\nIf an ack cannot publish all of its messages, it fails with `unknown-target`, `paused`, `topic-full`, `message-too-large`, `too-many-copies` or `duplicate-of-dead-letter`. The last one names the dead letter in `deadLetter`. A failed ack publishes nothing and does not end the lease. A repeated ack publishes nothing either.\n\nWith `Prefer: dead-duplicates=skip`, an ack succeeds although dead letters have the `dedupId` of some of its messages, and publishes the others. Its result lists the former in `skipped`, each with its `position` in `publish` and its `deadLetter`. A repeated ack has that list only if the request has an `Idempotency-Key`.',
     parameters: ['worker', 'idempotencyKey', 'prefer', 'timeoutMs'],
     body: settleBodySchema,
     errors: ackErrors,
@@ -309,6 +311,7 @@ export const settlingEndpoints = {
       'Acknowledges successfully processed messages. They are deleted unless the topic has `retention`.',
     notes:
       'Shorthand for [Settle](#settle) with only `ack`. `result` and `publish` need a single token that covers one delivery.',
+    parameters: ['worker', 'idempotencyKey', 'prefer', 'timeoutMs'],
     body: ackBodySchema,
     errors: ackErrors,
     examples: [

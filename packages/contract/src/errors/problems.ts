@@ -68,7 +68,7 @@ export const problemCodes = {
   /** `keys.byPriority` cannot be turned on or off until no ready job has a key. */
   'keyed-backlog': none(409, false, 'Topic has ready jobs with keys'),
   'too-many-paused-keys': none(409, false, 'Too many paused keys'),
-  /** The deduplication window has ended, but a dead letter still has the `dedupId`. Redrive or delete that job. */
+  /** A dead letter has the `dedupId`. Redrive or delete that job. */
   'duplicate-of-dead-letter': none(409, false, 'Deduplication ID belongs to a dead letter'),
   /** The message is leased, is a dead letter, or has expired. */
   'not-waiting': none(409, false, 'Message is not ready or delayed'),

@@ -318,6 +318,32 @@ async function publishWithoutDeleting(): Promise<void> {
     expect(await listBodies()).toEqual([]);
   });
 
+  it.each([undefined, 'mine'])(
+    'deletes a row whose job has died since the relay did: %s',
+    async (dedupId) => {
+      await enqueue(pool, topic, 'dead', dedupId === undefined ? {} : { dedupId });
+      await publishWithoutDeleting();
+      await (await client.topic(topic).receive())[0]?.reject();
+      await using _ = await relay();
+      await untilLeft(0);
+      expect(await listBodies()).toEqual([]);
+    },
+  );
+
+  it('keeps a row whose ID another dead letter has, and the later rows of its key', async () => {
+    const { id } = await client.topic(topic).publish('wrong', { dedupId: 'mine' });
+    await (await client.topic(topic).receive())[0]?.reject();
+    await enqueue(pool, topic, 'right', { dedupId: 'mine', key: 'k' });
+    await enqueue(pool, topic, 'later', { key: 'k' });
+    await enqueue(pool, topic, 'other');
+    await using _ = await relay();
+    await untilError(`dead letter "${id}"`);
+    await untilLeft(2);
+    expect(await listBodies()).toEqual(['other']);
+    await client.topic(topic).cancel(id);
+    expect(await untilBodies(3)).toEqual(['other', 'right', 'later']);
+  });
+
   it('recovers with a token that may only publish', async () => {
     const { token } = await client.tokens.create({ name: 'relay', scopes: [`publish:${topic}`] });
     await using scoped = connect(embedded.queue.url, { token });

@@ -78,10 +78,11 @@ class Topic(BaseTopic[Body, Result]):
         """Publishes messages in order, in batches of up to 1,000.
 
         Each batch is atomic and has up to 1 MB. If one fails, the error's `published` attribute has the
-        receipts of the earlier batches.
+        receipts of the earlier batches. If a dead letter has the `dedup_id` of a message, the call skips that
+        message and logs a warning, and the receipt names the job in `dead_letter`.
         """
         refuse_extra(extra, 'publish_many([data, data], name="welcome")')
-        return self._send(self._codec.encode_many(bodies, options))
+        return run_blocking(self._publish_many(self._codec.encode_many(bodies, options)))
 
     def publish_and_wait(
         self,

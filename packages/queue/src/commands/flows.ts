@@ -148,7 +148,7 @@ function findDuplicate(state: QueueState, topic: string, dedupId: string): Queue
     return repeated;
   if (state.topics.get(topic)?.settings.dedupStrict) return repeated;
   if (outcome === 'cancelled' || row.open === 0) return undefined;
-  if (isInWindow) return repeated;
+  if (isInWindow && !has(state, 'deadDuplicates')) return repeated;
   for (let position = 0; position < row.size; position += 1) {
     const step = flows.step({ flow, position });
     if (step !== undefined && isOpenStep(step)) return heldByDeadLetter(step.original ?? step);

@@ -3,13 +3,20 @@ import {
   applyDuplicates,
   checkReplacements,
   deduplicate,
+  listDeadDuplicates,
 } from '../lifecycle/duplicates.ts';
 import { addAllWithCopies, copyStepsOf, mayMatchPatterns, routesOf } from '../lifecycle/fan-out.ts';
 import { inheritSchedule } from '../lifecycle/scheduled-jobs.ts';
 import type { Sliced } from '../lifecycle/slices.ts';
 import { COPIES_MAX } from '../limits.ts';
 import type { IncomingMessage } from '../message/incoming-message.ts';
-import { type FollowUpRefusal, type SettleRefused, heldByDeadLetter } from '../results/result.ts';
+import {
+  type DeadDuplicate,
+  type FollowUpRefusal,
+  type SettleRefused,
+  type Settled,
+  heldByDeadLetter,
+} from '../results/result.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { Topic } from '../state/topics/topic.ts';
 import type { DecodedFollowUp } from './settlement.ts';
@@ -24,12 +31,16 @@ export class FollowUps {
     this.#state = state;
   }
 
-  /** Publishes all follow-ups of one ack, or returns why it published none. */
+  /**
+   * Publishes the follow-ups of one ack. Returns `undefined` if there is nothing to report. Otherwise, the outcome says
+   * why none was published, or which duplicates of dead letters were skipped.
+   */
   *publish(
     source: Topic,
     sequence: number,
     followUps: readonly DecodedFollowUp[],
-  ): Sliced<SettleRefused | undefined> {
+    skipsDead = false,
+  ): Sliced<Settled | undefined> {
     const state = this.#state;
     const inherit = inheritSchedule(state, source, sequence);
     const byTopic = new Map<Topic, IncomingMessage[]>();
@@ -42,11 +53,16 @@ export class FollowUps {
     }
     const { matchWork } = state.budget;
     const publishes: { readonly topic: Topic; readonly found: Deduplicated }[] = [];
+    const skipped: DeadDuplicate[] = [];
     for (const [topic, messages] of byTopic) {
       const found = yield* deduplicate(state, topic, messages, {
         ack: { topic: source, sequence },
       });
-      if (found.deadLetter !== undefined) return heldByDeadLetter(found.deadLetter);
+      const dead = listDeadDuplicates(topic, found);
+      if (dead[0] !== undefined) {
+        if (!skipsDead) return heldByDeadLetter(dead[0].deadLetter);
+        skipped.push(...withAckPositions(dead, followUps, topic));
+      }
       const code = yield* checkReplacements(state, topic, found);
       if (code !== undefined) return refusedWith(code);
       publishes.push({ topic, found });
@@ -63,8 +79,23 @@ export class FollowUps {
     if (refusal !== undefined) return refusedWith(refusal);
     this.#copies = copies;
     for (const { topic, found } of publishes) yield* applyDuplicates(state, topic, found);
-    return undefined;
+    if (skipped.length === 0) return undefined;
+    return {
+      ok: true,
+      already: false,
+      skipped: skipped.toSorted((a, b) => a.position - b.position),
+    };
   }
+}
+
+/** Converts positions among the follow-ups for one topic to positions among all follow-ups of the ack. */
+function withAckPositions(
+  duplicates: readonly DeadDuplicate[],
+  followUps: readonly DecodedFollowUp[],
+  { name }: Topic,
+): DeadDuplicate[] {
+  const positions = followUps.flatMap(({ topic }, position) => (topic === name ? [position] : []));
+  return duplicates.map((each) => ({ ...each, position: positions[each.position] ?? 0 }));
 }
 
 const refusedWith = (code: FollowUpRefusal): SettleRefused => ({ ok: false, code });

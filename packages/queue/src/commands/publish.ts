@@ -8,6 +8,7 @@ import {
   applyDuplicates,
   checkReplacements,
   deduplicate,
+  listDeadDuplicates,
 } from '../lifecycle/duplicates.ts';
 import { freeCapacity } from '../lifecycle/eviction.ts';
 import { addWithCopies, makesTooManyCopies, routesOf } from '../lifecycle/fan-out.ts';
@@ -40,13 +41,18 @@ export interface Publish {
   readonly messages: readonly NewMessage[];
   /** The unique job whose handler publishes the messages. Neither it nor an older job makes them duplicates. */
   readonly predecessor?: JobId | undefined;
+  /** Skips each message whose dedup ID belongs to a dead letter. Otherwise, such a message fails the whole command. */
+  readonly skipsDead?: true | undefined;
+  /** Drops every duplicate within its window, even that of a dead letter, for a client that retries by dedup ID alone. */
+  readonly trustsWindow?: true | undefined;
 }
 
-export interface DecodedPublish {
+type DedupOptions = Pick<Publish, 'predecessor' | 'skipsDead' | 'trustsWindow'>;
+
+export interface DecodedPublish extends DedupOptions {
   readonly kind: 'publish';
   readonly topic: string;
   readonly producer: ProducerStep | undefined;
-  readonly predecessor?: JobId | undefined;
   /** Number of messages. */
   readonly count: number;
   readonly messages: readonly DecodedMessage[];
@@ -67,6 +73,7 @@ export const PUBLISH: CommandDefinition<Publish, DecodedPublish> = {
 };
 
 function publishFeature(command: Publish | DecodedPublish): Feature {
+  if (command.skipsDead ?? command.trustsWindow) return 'deadDuplicates';
   const isRun = 'run' in command && command.run !== undefined;
   const messages = isRun
     ? []
@@ -102,9 +109,11 @@ function* publish(state: QueueState, topic: Topic, command: DecodedPublish): Sli
   const messages = given.some(isRecovered) ? given.map(restoreFields) : given;
   const found =
     run === undefined ? yield* deduplicate(state, topic, messages, command) : NO_MESSAGES;
-  if (found.deadLetter !== undefined) return heldByDeadLetter(found.deadLetter);
   const { added, repeated } = found;
   const hasDuplicates = repeated.length > 0;
+  const dead =
+    hasDuplicates && !command.skipsDead ? listDeadDuplicates(topic, found)[0] : undefined;
+  if (dead !== undefined) return heldByDeadLetter(dead.deadLetter);
   const code = hasDuplicates ? yield* checkReplacements(state, topic, found) : undefined;
   if (code !== undefined) return refused(code);
   const count = run?.bodies.count ?? added.length;
@@ -162,9 +171,16 @@ function noteIfEmpty(topic: Topic): void {
 }
 
 /** These numbers are stored on disk, so never reuse one. */
-const PublishFlag = { producer: 1, run: 2, predecessor: 4, recoveries: 8 } as const;
+const PublishFlag = {
+  producer: 1,
+  run: 2,
+  predecessor: 4,
+  recoveries: 8,
+  skipsDead: 16,
+  trustsWindow: 32,
+} as const;
 
-const ALL_FLAGS = 15;
+const ALL_FLAGS = 63;
 
 /**
  * Encodes a publish. See `message-encoding.ts` and `new-run.ts` for the format of messages and batches.
@@ -172,9 +188,10 @@ const ALL_FLAGS = 15;
  *     | field topic | [flag 1: field producer ID | u64 epoch | u64 sequence]
  *     | [flag 4: u64 topic number | u64 sequence of the predecessor] | u32 count | messages, or flag 2: batch |
  *
- * With flag 8, each message is followed by its `Recovery`, which can be empty.
+ * With flag 8, each message is followed by its `Recovery`, which can be empty. Flags 16 and 32 have no field.
  */
-function encodePublish({ topic, producer, messages, predecessor }: Publish): Buffer {
+function encodePublish(command: Publish): Buffer {
+  const { topic, producer, messages, predecessor, skipsDead, trustsWindow } = command;
   const hasRecoveries = messages.some(isRecovered);
   const ends = hasRecoveries ? undefined : endsOfRun(messages);
   const isRun = ends !== undefined;
@@ -182,7 +199,9 @@ function encodePublish({ topic, producer, messages, predecessor }: Publish): Buf
     (producer === undefined ? 0 : PublishFlag.producer) |
     (isRun ? PublishFlag.run : 0) |
     (predecessor === undefined ? 0 : PublishFlag.predecessor) |
-    (hasRecoveries ? PublishFlag.recoveries : 0);
+    (hasRecoveries ? PublishFlag.recoveries : 0) |
+    (skipsDead ? PublishFlag.skipsDead : 0) |
+    (trustsWindow ? PublishFlag.trustsWindow : 0);
   return encodeAs(PUBLISH.number, flags, (to) => {
     to.field(topic);
     if (producer !== undefined) to.field(producer.id).u64(producer.epoch).u64(producer.sequence);
@@ -204,11 +223,16 @@ function readPublish(reader: ByteReader, flags: number): DecodedPublish {
     (flags & PublishFlag.predecessor) === 0
       ? undefined
       : { topicNumber: reader.u64(), sequence: reader.u64() };
+  const options: DedupOptions = {
+    predecessor,
+    skipsDead: (flags & PublishFlag.skipsDead) === 0 ? undefined : true,
+    trustsWindow: (flags & PublishFlag.trustsWindow) === 0 ? undefined : true,
+  };
   const count = reader.u32Within(1, MESSAGES_PER_COMMAND_MAX);
   const hasRecoveries = (flags & PublishFlag.recoveries) !== 0;
   if ((flags & PublishFlag.run) !== 0) {
     if (hasRecoveries) reader.fail();
-    return new ReadPublish(topic, producer, readRun(reader, count), predecessor);
+    return new ReadPublish(topic, producer, readRun(reader, count), options);
   }
   const messages: IncomingMessage[] = [];
   while (messages.length < count && !reader.failed) {
@@ -216,7 +240,7 @@ function readPublish(reader: ByteReader, flags: number): DecodedPublish {
     messages.push(hasRecoveries ? withRecovery(message, RECOVERY.read(reader)) : message);
   }
   if (hasRecoveries && !messages.some(isRecovered)) reader.fail();
-  return new ReadPublish(topic, producer, messages, predecessor);
+  return new ReadPublish(topic, producer, messages, options);
 }
 
 const withRecovery = (message: IncomingMessage, recovery: Recovery): IncomingMessage =>
@@ -233,6 +257,8 @@ class ReadPublish implements DecodedPublish {
   readonly topic: string;
   readonly producer: ProducerStep | undefined;
   readonly predecessor: JobId | undefined;
+  readonly skipsDead: true | undefined;
+  readonly trustsWindow: true | undefined;
   readonly count: number;
   readonly run: NewRun | undefined;
   #incoming: readonly IncomingMessage[] | undefined;
@@ -242,12 +268,14 @@ class ReadPublish implements DecodedPublish {
     topic: string,
     producer: ProducerStep | undefined,
     content: NewRun | IncomingMessage[],
-    predecessor: JobId | undefined,
+    options: DedupOptions,
   ) {
     const isList = Array.isArray(content);
     this.topic = topic;
     this.producer = producer;
-    this.predecessor = predecessor;
+    this.predecessor = options.predecessor;
+    this.skipsDead = options.skipsDead;
+    this.trustsWindow = options.trustsWindow;
     this.count = isList ? content.length : content.bodies.count;
     this.run = isList ? undefined : content;
     this.#incoming = isList ? content : undefined;

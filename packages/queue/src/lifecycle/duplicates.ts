@@ -3,13 +3,14 @@ import { has } from '@rrmq/contract/features';
 import type { IncomingMessage } from '../message/incoming-message.ts';
 import type { JobId } from '../message/job-fields.ts';
 import { headFieldsIn } from '../message/message-encoding.ts';
-import type { CapacityRefusal, Repeated } from '../results/result.ts';
+import type { CapacityRefusal, DeadDuplicate, Repeated } from '../results/result.ts';
 import {
   type Holder,
   findDeadJob,
   findLiveJob,
   findRerunWith,
   findUnique,
+  isInDeadLetterTopic,
 } from '../state/jobs/dedup-holders.ts';
 import { identityOf } from '../state/jobs/job-index.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -38,8 +39,6 @@ export interface Deduplicated {
   readonly purged: readonly number[];
   /** Whether a follow-up message takes the reserved dedup ID of its own job. */
   readonly hasSuccessor: boolean;
-  /** The first dead letter that makes a message a duplicate after its window. The messages must then be refused. */
-  readonly deadLetter: JobId | undefined;
 }
 
 export const NO_MESSAGES: Deduplicated = {
@@ -48,7 +47,6 @@ export const NO_MESSAGES: Deduplicated = {
   requested: new Map(),
   purged: [],
   hasSuccessor: false,
-  deadLetter: undefined,
 };
 
 /** Where new messages come from. */
@@ -57,6 +55,8 @@ interface Origin {
   readonly ack?: { readonly topic: Topic; readonly sequence: number };
   /** The unique job whose handler publishes the messages as its successors. */
   readonly predecessor?: JobId | undefined;
+  /** See `Publish.trustsWindow`. */
+  readonly trustsWindow?: true | undefined;
 }
 
 /**
@@ -76,7 +76,6 @@ export function* deduplicate(
   const requested = new Map<number, IncomingMessage | undefined>();
   const purged: number[] = [];
   let hasSuccessor = false;
-  let deadLetter: JobId | undefined;
   const ack = origin?.ack;
   const context: Context = {
     origin,
@@ -105,16 +104,25 @@ export function* deduplicate(
       }
       case 'repeats-job': {
         const { holder } = verdict;
-        if (verdict.isDead) deadLetter ??= { topicNumber: topic.number, sequence: holder.original };
-        repeated.push(toRepeated(position, holder.original, replaces));
+        const duplicate = toRepeated(position, holder.original, replaces);
+        repeated.push(verdict.isDead ? { ...duplicate, isDead: true } : duplicate);
         if (holder.run === undefined || !needsUnstarted(holder, message)) break;
         const { sequence } = holder.run;
         requested.set(sequence, replaces ? message : requested.get(sequence));
       }
     }
   }
-  return { added, repeated, requested, purged, hasSuccessor, deadLetter };
+  return { added, repeated, requested, purged, hasSuccessor };
 }
+
+/** Lists the messages whose dedup IDs belong to dead letters. A command must either report them or be refused. */
+export const listDeadDuplicates = (topic: Topic, { repeated }: Deduplicated): DeadDuplicate[] =>
+  repeated
+    .filter(({ isDead }) => isDead)
+    .map(({ position, sequence }) => ({
+      position,
+      deadLetter: { topicNumber: topic.number, sequence },
+    }));
 
 const toRepeated = (position: number, sequence: number, replaced: boolean): Repeated =>
   replaced ? { position, sequence, replaced } : { position, sequence };
@@ -179,12 +187,17 @@ function classifyReserved(
   if (!has(state, 'freedDedupIds')) return duplicate;
   const mayBePurged = topic.purge !== undefined && !keepsWindow(topic, dedupId);
   const isInWindow = state.dedup.isInWindow(topic.slot, dedupId, state.at);
-  if (isInWindow && !mayBePurged) return duplicate;
+  // These callers repeat an ID only to retry a publish, which has succeeded even if its job has died since.
+  const isRetry = keepsWindow(topic, dedupId) || origin.trustsWindow === true;
+  const ignoresDeath = isInWindow && (isRetry || !has(state, 'deadDuplicates'));
+  if (ignoresDeath && !mayBePurged) return duplicate;
   const dead = findDeadJob(state, topic, original);
   const holder = mayBePurged ? (dead ?? findLiveJob(state, topic, original)?.run) : undefined;
   if (holder !== undefined && awaitsPurge(topic, holder, dead !== undefined))
     return { kind: 'new', purged: holder.sequence };
-  return dead === undefined || isInWindow ? duplicate : { ...duplicate, isDead: true };
+  if (ignoresDeath) return duplicate;
+  const isDead = dead !== undefined || (isInWindow && isInDeadLetterTopic(state, topic, original));
+  return isDead ? { ...duplicate, isDead } : duplicate;
 }
 
 /** Returns the original sequence of the job that publishes a message with its own dedup ID, or else 0. */

@@ -40,23 +40,33 @@ const U64_BOOLEAN: Layout<boolean> = {
   read: (from) => from.u64Within(0, 1) === 1,
 };
 
-/** A list of `| u32 position | u32 1 if replaced | u64 sequence |` that extends to the end of the result. */
+/** A list of `| u32 position | u32 1 if replaced, 2 if dead | u64 sequence |` that extends to the end of the result. */
 const REPEATED: Layout<readonly Repeated[]> = {
   write(to, all) {
-    for (const { position, sequence, replaced } of all)
-      to.u32(position)
-        .u32(replaced ? 1 : 0)
-        .u64(sequence);
+    for (const { position, sequence, replaced, isDead } of all) {
+      const flags = (replaced ? 1 : 0) | (isDead ? 2 : 0);
+      to.u32(position).u32(flags).u64(sequence);
+    }
   },
   read(from) {
     const all: Repeated[] = [];
     while (from.left > 0 && !from.failed) {
-      const [position, replaced, sequence] = [from.u32(), from.u32Within(0, 1), from.u64()];
-      all.push({ position, sequence, ...(replaced === 1 && { replaced: true }) });
+      const [position, flags, sequence] = [from.u32(), from.u32Within(0, 3), from.u64()];
+      all.push({
+        position,
+        sequence,
+        ...((flags & 1) !== 0 && { replaced: true }),
+        ...((flags & 2) !== 0 && { isDead: true }),
+      });
     }
     return all;
   },
 };
+
+const SKIPPED = listOf(
+  u32Within(1, MESSAGES_PER_COMMAND_MAX),
+  struct({ position: U32, deadLetter: struct({ topicNumber: U64, sequence: U64 }) }),
+);
 
 const COPIED_FIELD: Layout<Buffer> = { ...FIELD, read: (from) => Buffer.from(from.field()) };
 
@@ -177,6 +187,7 @@ const SettledCode = {
   'message-too-large': 11,
   'too-many-copies': 12,
   'duplicate-of-dead-letter': 13,
+  skipped: 14,
 } as const;
 
 const REFUSALS = [
@@ -197,7 +208,11 @@ function writeSettled(to: ByteSink, settled: Settled): ByteSink {
     to.u8(SettledCode[code]);
     return deadLetter === undefined ? to : to.u64(deadLetter.topicNumber).u64(deadLetter.sequence);
   }
-  const { already, leaseExpiresAt } = settled;
+  const { already, leaseExpiresAt, skipped } = settled;
+  if (skipped !== undefined) {
+    SKIPPED.write(to.u8(SettledCode.skipped), skipped);
+    return to;
+  }
   if (leaseExpiresAt === undefined) return to.u8(already ? SettledCode.already : SettledCode.done);
   return to.u8(already ? SettledCode.alreadyExtended : SettledCode.extended).u64(leaseExpiresAt);
 }
@@ -206,6 +221,8 @@ function readSettled(reader: ByteReader): Settled {
   const number = reader.u8();
   if (number === SettledCode['duplicate-of-dead-letter'])
     return heldByDeadLetter({ topicNumber: reader.u64(), sequence: reader.u64() });
+  if (number === SettledCode.skipped)
+    return { ok: true, already: false, skipped: SKIPPED.read(reader) };
   const code = REFUSALS.find((each) => SettledCode[each] === number);
   if (code !== undefined) return { ok: false, code };
   if (number > SettledCode.alreadyExtended) reader.fail();

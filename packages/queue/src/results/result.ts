@@ -128,6 +128,15 @@ export interface Repeated {
   readonly sequence: number;
   /** Set if the message replaced the content of its original. */
   readonly replaced?: true;
+  /** Set if the original is a dead letter, so that neither job will run. */
+  readonly isDead?: true;
+}
+
+/** A message whose dedup ID belongs to a dead letter. */
+export interface DeadDuplicate {
+  /** Zero-based position of the message in its publish or ack. */
+  readonly position: number;
+  readonly deadLetter: JobId;
 }
 
 export interface Popped extends DoneInTopic<'popped'> {
@@ -195,6 +204,8 @@ export type Settled =
       readonly already: boolean;
       /** For an extended lease, the new expiry time in ms since the Unix epoch. */
       readonly leaseExpiresAt?: number;
+      /** For an ack with `skipsDead`, the follow-ups that it has left out, in order. It is never empty. */
+      readonly skipped?: readonly DeadDuplicate[];
     }
   | SettleRefused;
 
@@ -351,7 +362,7 @@ export type QueueRefusal =
   | 'too-many-subscriptions'
   /** The publish would create more than `COPIES_MAX` copies. */
   | 'too-many-copies'
-  /** The window of a dedup ID has ended, but a dead letter still has the ID. */
+  /** A dead letter has the dedup ID of a message or a flow. */
   | 'duplicate-of-dead-letter'
   | 'unknown-flow'
   /** The lease that is needed to record steps has ended, or its message was cancelled. */

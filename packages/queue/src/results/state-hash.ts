@@ -250,9 +250,10 @@ function hashPublished(hash: RunningHash, result: Published): void {
   hash.add(result.count);
   // An empty list must not affect the hash, so that all releases compute the same value.
   if (result.repeated.length > 0) hash.add(result.repeated.length);
-  for (const { position, sequence } of result.repeated) {
+  for (const { position, sequence, isDead } of result.repeated) {
     hash.add(position);
     hash.add(sequence);
+    if (isDead) hash.add(RefusalCode['duplicate-of-dead-letter']);
   }
 }
 
@@ -319,6 +320,9 @@ function hashSettled(hash: RunningHash, settled: readonly Settled[]): void {
     if (!each.ok) hash.add(SettleRefusalCode[each.code]);
     else if (each.leaseExpiresAt === undefined) {
       hash.add(each.already ? SettledCode.already : SettledCode.done);
+      if (each.skipped === undefined) continue;
+      for (const { position, deadLetter } of each.skipped)
+        addAll(hash, [position, deadLetter.topicNumber, deadLetter.sequence]);
     } else {
       hash.add(each.already ? SettledCode.alreadyExtended : SettledCode.extended);
       hash.add(each.leaseExpiresAt);

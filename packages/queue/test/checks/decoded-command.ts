@@ -17,13 +17,13 @@ export function commandOf(bytes: Buffer): Command | undefined {
       return { ...once, command: commandOf(inner) as PlainCommand };
     }
     case 'publish': {
-      const { kind, topic, producer, messages, predecessor } = decoded;
+      const { kind, topic, producer, messages, predecessor, skipsDead, trustsWindow } = decoded;
       return {
         kind,
         topic,
         producer,
         messages: messages.map(asMessage),
-        ...(predecessor && { predecessor }),
+        ...present({ predecessor, skipsDead, trustsWindow }),
       };
     }
     case 'put-schedule':

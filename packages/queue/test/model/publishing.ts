@@ -10,10 +10,11 @@ import {
   MESSAGES_PER_COMMAND_MAX,
 } from '../../src/limits.ts';
 import { withCopySource } from '../../src/message/copy-source.ts';
-import type { JobFields } from '../../src/message/job-fields.ts';
+import type { JobFields, JobId } from '../../src/message/job-fields.ts';
 import type { NewMessage } from '../../src/message/message.ts';
 import {
   type CapacityRefusal,
+  type DeadDuplicate,
   type FollowUpRefusal,
   type QueueResult,
   type Refused,
@@ -41,7 +42,7 @@ import {
 export function publish(
   state: ReferenceState,
   topic: ReferenceTopic,
-  { producer, messages, predecessor }: Pick<Publish, 'producer' | 'messages' | 'predecessor'>,
+  { producer, messages, skipsDead, ...origin }: Omit<Publish, 'kind' | 'topic'>,
 ): QueueResult {
   const published = { ok: true, kind: 'published', topicNumber: topic.number } as const;
   if (producer !== undefined) {
@@ -50,9 +51,11 @@ export function publish(
     if (before !== undefined && before.count !== messages.length) return refused('step-reused');
     if (before) return { ...published, ...before, duplicate: true, repeated: [] };
   }
-  const found = deduplicate(state, topic, messages.map(restore), { predecessor });
-  if (found.deadLetter) return heldByDeadLetter(found.deadLetter);
+  const found = deduplicate(state, topic, messages.map(restore), origin);
   const { fresh, repeated } = found;
+  const dead = repeated.find(({ isDead }) => isDead);
+  if (dead && !skipsDead)
+    return heldByDeadLetter({ topicNumber: topic.number, sequence: dead.sequence });
   const code = checkReplacements(found);
   if (code !== undefined) return refused(code);
   const result = { firstSequence: topic.lastSequence + 1, count: fresh.length };
@@ -121,20 +124,27 @@ function addWithFanOut(
   return code && { ...refused(code), ...(topic && topic !== source && { subscriber: topic.name }) };
 }
 
-/** Publishes all follow-ups of an ack, or returns why it published none. */
+/** Publishes the follow-ups of an ack and returns those that it has skipped, or returns why it published none. */
 export function publishFollowUps(
   state: ReferenceState,
   followUps: readonly FollowUp[],
   acked: ModelMessage,
-): FollowUpRefusal | SettleRefused | undefined {
+  skipsDead: boolean,
+): FollowUpRefusal | SettleRefused | DeadDuplicate[] {
+  const deadLetters = new Map<FollowUp | undefined, JobId>();
   const batches: Deduplicated[] = [];
   const fanOuts: FanOut[] = [];
   for (const name of new Set(followUps.map(({ topic }) => topic))) {
     const source = state.topics.find((topic) => topic.name === name);
     if (source === undefined) return 'unknown-target';
-    const messages = followUps.filter(({ topic }) => topic === name).map((each) => each.message);
+    const own = followUps.filter(({ topic }) => topic === name);
+    const messages = own.map((each) => each.message);
     const found = deduplicate(state, source, messages, { acked });
-    if (found.deadLetter) return heldByDeadLetter(found.deadLetter);
+    for (const { position, sequence } of found.repeated.filter(({ isDead }) => isDead)) {
+      const deadLetter = { topicNumber: source.number, sequence };
+      if (!skipsDead) return heldByDeadLetter(deadLetter);
+      deadLetters.set(own[position], deadLetter);
+    }
     const refusal = checkReplacements(found);
     if (refusal !== undefined) return refusal;
     batches.push(found);
@@ -153,7 +163,10 @@ export function publishFollowUps(
   state.spent.followUpCopies += steps;
   for (const copy of fanOuts.flatMap((fanOut) => addFanOut(state, fanOut))) divert(state, copy);
   for (const found of batches) applyDuplicates(state, found);
-  return undefined;
+  return followUps.flatMap((each, position) => {
+    const deadLetter = deadLetters.get(each);
+    return deadLetter ? [{ position, deadLetter }] : [];
+  });
 }
 
 /** The messages that one topic receives. */

@@ -1,7 +1,7 @@
 // Decides which messages are duplicates, and what they do to the job that has their dedup ID.
 import { has } from '@rrmq/contract/features';
 import { bufferOf } from '../../src/bytes/byte-writer.ts';
-import type { JobFields, JobId } from '../../src/message/job-fields.ts';
+import { type JobFields, type JobId, isParked } from '../../src/message/job-fields.ts';
 import type { NewMessage } from '../../src/message/message.ts';
 import type { CapacityRefusal, Repeated } from '../../src/results/result.ts';
 import { charge, discard } from './budget.ts';
@@ -27,13 +27,15 @@ export interface Deduplicated {
   readonly requests: Map<ModelMessage, Request>;
   /** The jobs that lose their reserved IDs to new messages, because they are being acked or purged. */
   readonly displaced: Map<ModelMessage, 'acked' | 'purged'>;
-  deadLetter?: JobId;
+  /** The sequences of the dead letters that have the IDs of some messages. */
+  readonly deadHolders: Set<number>;
 }
 
 /** Where the messages of a publish or an ack come from. */
 interface Origin {
   readonly acked?: ModelMessage;
   readonly predecessor?: JobId | undefined;
+  readonly trustsWindow?: true | undefined;
 }
 
 /**
@@ -52,6 +54,7 @@ export function deduplicate(
     repeated: [],
     requests: new Map(),
     displaced: new Map(),
+    deadHolders: new Set(),
   };
   const acked = origin?.acked;
   const { fresh, repeated, requests } = found;
@@ -73,12 +76,15 @@ export function deduplicate(
       continue;
     }
     const isReserved = sequence !== undefined && earlier === -1 && holder === undefined;
-    if (origin && isReserved && takesReservedId(state, found, { dedupId, sequence }, acked)) {
+    if (origin && isReserved && takesReservedId(state, found, { dedupId, sequence }, origin)) {
       fresh.push(message);
       continue;
     }
     if (sequence === undefined) fresh.push(message);
-    else repeated.push({ position, sequence, ...replaced });
+    else {
+      const isDeadHolder = isReserved && found.deadHolders.has(sequence);
+      repeated.push({ position, sequence, ...replaced, ...(isDeadHolder && { isDead: true }) });
+    }
     const first = fresh[earlier];
     if (first && replaced) fresh[earlier] = { ...message, job: replacedFields(first, message) };
     if (holder === undefined) continue;
@@ -102,7 +108,7 @@ function takesReservedId(
   state: ReferenceState,
   found: Deduplicated,
   { dedupId, sequence }: { dedupId: string; sequence: number },
-  acked: ModelMessage | undefined,
+  { acked, trustsWindow }: Origin,
 ): boolean {
   const { topic } = found;
   const job = listJobs(state).find(
@@ -114,15 +120,22 @@ function takesReservedId(
     found.displaced.set(held, 'acked');
     return true;
   }
-  if (location !== topic || !has(state, 'freedDedupIds')) return false;
-  if (isFreedByRemoval(state, topic, dedupId) && awaitsPurge(topic, held)) {
+  if (!has(state, 'freedDedupIds')) return false;
+  if (location === topic && isFreedByRemoval(state, topic, dedupId) && awaitsPurge(topic, held)) {
     found.displaced.set(held, 'purged');
     return true;
   }
   const isInWindow = topic.remembered.some(
     ({ id, isDropped, until }) => id === dedupId && !isDropped && state.at < until,
   );
-  if (isDead(held) && !isInWindow) found.deadLetter ??= { topicNumber: topic.number, sequence };
+  const isAtHome = location === topic;
+  const hasFailed = isAtHome
+    ? isDead(held)
+    : location.name === topic.settings.deadLetterTo?.topic &&
+      isParked(location.number, held.message.job);
+  const countsInWindow =
+    has(state, 'deadDuplicates') && !trustsWindow && !dedupId.startsWith('rrmq-outbox-');
+  if (hasFailed && (isInWindow ? countsInWindow : isAtHome)) found.deadHolders.add(sequence);
   return false;
 }
 

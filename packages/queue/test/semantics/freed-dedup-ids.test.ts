@@ -83,27 +83,24 @@ describeRules('the dedup ID of a job', (start) => {
     expect([t.states(), isAdded(t)]).toEqual([{ again: 'ready' }, false]);
   });
 
-  it.each([0, 1])(
-    'refuses a late publish for a dead letter after %i redrives',
-    async (redrives) => {
-      const t = await start();
-      t.publish({ text: 'a', dedupId: 'd' });
-      kill(t);
-      for (let count = 0; count < redrives; count += 1) {
-        redrive(t);
-        kill(t);
-      }
-      expect(t.publish({ text: 'b', dedupId: 'd' })).toMatchObject({ repeated: [{ sequence: 1 }] });
-      t.pass(WINDOW_MS).advance();
-      expect(t.publish('other', { text: 'b', dedupId: 'd' })).toEqual(HELD);
-      t.publish('parent');
-      t.receive();
-      expect(t.ack('parent', followUp('b'))).toEqual(HELD);
-      expect(t.states()).toEqual({ a: 'dead', parent: 'leased' });
+  it.each([0, 1])('refuses a publish for a dead letter after %i redrives', async (redrives) => {
+    const t = await start();
+    t.publish({ text: 'a', dedupId: 'd' });
+    kill(t);
+    for (let count = 0; count < redrives; count += 1) {
       redrive(t);
-      expect(t.publish({ text: 'b', dedupId: 'd' })).toMatchObject({ repeated: [{ sequence: 1 }] });
-    },
-  );
+      kill(t);
+    }
+    expect(t.publish({ text: 'b', dedupId: 'd' })).toEqual(HELD);
+    t.pass(WINDOW_MS).advance();
+    expect(t.publish('other', { text: 'b', dedupId: 'd' })).toEqual(HELD);
+    t.publish('parent');
+    t.receive();
+    expect(t.ack('parent', followUp('b'))).toEqual(HELD);
+    expect(t.states()).toEqual({ a: 'dead', parent: 'leased' });
+    redrive(t);
+    expect(t.publish({ text: 'b', dedupId: 'd' })).toMatchObject({ repeated: [{ sequence: 1 }] });
+  });
 
   it('passes to its follow-up, even after a redrive, and then drops duplicates', async () => {
     const t = await start();
@@ -182,11 +179,11 @@ describeRules('the dedup ID of a flow', (start) => {
     ]);
   });
 
-  it('refuses a publish after its window if the flow has failed', async () => {
+  it('refuses a publish at any age if the flow has failed', async () => {
     const t = await start();
     publishFlow(t);
     kill(t);
-    expect(publishFlow(t)).toMatchObject({ kind: 'flow-repeated' });
+    expect(publishFlow(t)).toEqual(HELD);
     expect(publishFlow(t.pass(WINDOW_MS))).toEqual(HELD);
   });
 });

@@ -1,4 +1,5 @@
 import type { NewMessage, TopicView } from '@rrmq/queue';
+import { has } from '@rrmq/queue/internal';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
 import { type AwsError, awsError, sqsErrors } from '../errors.ts';
@@ -147,7 +148,10 @@ export async function publishAll<Item extends { readonly message: NewMessage }, 
   resultOf: (item: Item, position: Position) => Result,
 ): Promise<Result[]> {
   const messages = all.map(({ message }) => message);
-  const command = { kind: 'publish', topic, producer: undefined, messages } as const;
+  // A FIFO topic that another API has created can lack `dedupStrict`, but the retries of an AWS SDK must still succeed.
+  const isLenient = isFifo(topic) && context.queue.topic(topic)?.settings.dedupStrict !== true;
+  const trustsWindow = (isLenient && has(context.queue, 'deadDuplicates')) || undefined;
+  const command = { kind: 'publish', topic, producer: undefined, messages, trustsWindow } as const;
   const { topicNumber, firstSequence, repeated } = await context.commit(command, 'published');
   let next = firstSequence;
   return all.map((item, index) => {

@@ -52,7 +52,8 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
     rules.includes('context'),
   'It has no worker to pause or resize.': (each) => uses(each, 'pauseWorker', 'setConcurrency'),
   "It passes a hook's error to the test.": ({ rules }) => rules.includes('hook-errors'),
-  'It has no other job that could be a duplicate.': ({ rules }) => rules.includes('unique'),
+  'It has no other job that could be a duplicate.': ({ rules }) =>
+    rules.includes('unique') || rules.includes('dead-duplicates'),
   'Its topics have no limits and no dead-letter topics, and it has no unconsumed ones.': (each) =>
     listSettings(each).some((name) => name !== 'maxFailures') ||
     Object.values(each.topics).some(({ consumed }) => consumed === false),

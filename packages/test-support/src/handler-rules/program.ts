@@ -134,7 +134,7 @@ type OrdinaryCode =
   /** In a middleware, runs the rest of the chain and returns its result. */
   | { readonly next: true }
   /** Both publish a job that runs the program to the topic `child`. */
-  | { readonly followUp: Program }
+  | { readonly followUp: Program; readonly dedupId?: string }
   | { readonly publishAndWait: Program };
 
 type Value =

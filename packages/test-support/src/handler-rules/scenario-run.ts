@@ -271,6 +271,10 @@ export class ScenarioRun {
     if ('outdated' in action) return (workers.outdated.lacks = action.outdated);
     if ('untilOutdatedReport' in action)
       return until('the worker reports', () => workers.errorOutput.includes(OUTDATED_DETAIL));
+    if ('untilSkipReport' in action) {
+      const text = `not published, because the dead letter "${this.#job(action.untilSkipReport).id}"`;
+      return until('the worker reports', () => workers.errorOutput.includes(text));
+    }
     if ('open' in action) return workers.setGate(action.open, 'open');
     if ('close' in action) return workers.setGate(action.close, 'close');
     if ('start' in action) return workers.start(action.start);

@@ -132,7 +132,7 @@ export class Comparison {
     if (this.#taken > 0) {
       warn(
         io,
-        `Deduplication would drop ${formatJobs(this.#taken)} of the list, because another job in the topic has the same "dedupId". If that job is a dead letter, the publish can fail instead.`,
+        `Deduplication would drop ${formatJobs(this.#taken)} of the list, because another job in the topic has the same "dedupId". If that job is a dead letter, \`rrmq publish\` also exits with an error.`,
       );
     }
   }

@@ -1,4 +1,5 @@
 import type { FollowUp, SettleRequest, Settlement } from '@rrmq/client';
+import { DEAD_DUPLICATES, type DeadDuplicateOptions } from '@rrmq/client/internal';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
 import { Failure, usageFailure } from '../../failure.ts';
@@ -7,7 +8,7 @@ import type { Io } from '../../io.ts';
 import { parseValue } from '../../job-values.ts';
 import { findIssue, settleBodySchema, tokenSchema } from '../../schemas.late.ts';
 import type { Session } from '../../session.ts';
-import { capitalize } from '../../terminal/text.ts';
+import { capitalize, warn } from '../../terminal/text.ts';
 import { formatQuantity, parseDelay, parseDurationWithin, parseLongDuration } from '../../units.ts';
 import { readMessageFile } from '../publish/message-file.ts';
 
@@ -182,12 +183,18 @@ Examples:
 
 /** Sends a settle request and resolves to the number of settled messages. Rejects if any settlement fails. */
 async function settle(
-  { client, call }: Session,
+  { client, call, io }: Session,
   topic: string,
   verb: string,
   request: SettleRequest,
 ): Promise<number> {
-  const settled = await client.topic(topic).settle(request, call);
+  const options: DeadDuplicateOptions = { ...call, [DEAD_DUPLICATES]: 'quiet' };
+  const settled = await client.topic(topic).settle(request, options);
+  const skipped = settled.flatMap((each) => (each.ok ? (each.skipped ?? []) : []));
+  for (const { position, deadLetter } of skipped) {
+    const text = `Job ${position + 1} of --publish was not published, because the dead letter ${deadLetter} has the same deduplication ID.`;
+    warn(io, `${text} Redrive that job, or delete it and publish again.`);
+  }
   const failed = settled.filter(({ ok }) => !ok);
   if (failed.length > 0) throw settleFailure(verb, topic, failed, settled.length);
   return settled.length;

@@ -1,6 +1,8 @@
 import { type NewMessage, type PublishReceipt, RrmqError } from '@rrmq/client';
+import { DEAD_DUPLICATES, type DeadDuplicateOptions } from '@rrmq/client/internal';
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { Failure, exitCodes, toFailure } from '../../failure.ts';
+import { topicArgument } from '../../hints.ts';
 import type { RecordList } from '../../output.ts';
 import type { Session } from '../../session.ts';
 import { Progress, counting } from '../../terminal/progress.ts';
@@ -9,7 +11,13 @@ import { formatQuantity } from '../../units.ts';
 import { SharedIds } from './shared-ids.ts';
 import type { Source } from './source.ts';
 
-/** Publishes all messages in order. Stops at the first failure and reports how many messages were published. */
+/** Maximum number of dead letters that the error names. */
+const DEAD_LETTERS_SHOWN_MAX = 10;
+
+/**
+ * Publishes all messages in order. Stops at the first failure and reports how many messages were published. The duplicate
+ * of a dead letter fails the command only after the other messages are published.
+ */
 export async function publishAll(
   session: Session,
   topic: string,
@@ -21,7 +29,15 @@ export async function publishAll(
   const startedMs = performance.now();
   let error: unknown;
   const ids = printIds && output.list<PublishReceipt>(({ id }) => id);
-  const tally: Tally = { progress, duplicates: 0, uncertain: 0, ids, shared: new SharedIds() };
+  const tally: Tally = {
+    progress,
+    duplicates: 0,
+    uncertain: 0,
+    deadDuplicates: 0,
+    deadLetters: [],
+    ids,
+    shared: new SharedIds(),
+  };
   try {
     for await (const batch of batchesOf(skipFirst(source.messages, skipped, tally.shared))) {
       for (const part of tally.shared.split(batch)) await publishBatch(session, topic, part, tally);
@@ -37,6 +53,9 @@ export async function publishAll(
     const what = formatQuantity(tally.duplicates, 'job');
     warn(io, `Skipped ${what} with a deduplication ID that is already in use in "${topic}".`);
   }
+  const deadText = tally.deadDuplicates > 0 ? describeDeadDuplicates(tally, topic) : undefined;
+  // A command that is resumed with --skip does not meet these jobs again.
+  if (deadText !== undefined && (error !== undefined || io.stop.aborted)) warn(io, deadText);
   const publishedTotal = skipped + progress.count;
   const resume = `The command published ${formatQuantity(publishedTotal, 'job')} before it stopped. ${howToResume(publishedTotal, tally.uncertain)}`;
   if (error !== undefined) {
@@ -53,10 +72,21 @@ export async function publishAll(
   }
   const seconds = (performance.now() - startedMs) / 1000;
   const rate = seconds > 1 ? ` in ${seconds.toFixed(1)} s` : '';
+  const added = progress.count - tally.duplicates - tally.deadDuplicates;
+  if (deadText !== undefined) {
+    const others =
+      added === 0
+        ? ''
+        : `The command published ${formatQuantity(added, 'other job')}. Do not publish those again. `;
+    const name = topicArgument(topic);
+    throw new Failure(
+      `${deadText} [duplicate-of-dead-letter]`,
+      `${others}Retry a dead letter with \`rrmq dead redrive ${name} ID\`, or delete it with \`rrmq cancel ${name} ID\` and publish its job again.`,
+    );
+  }
   const only = progress.count === 1 ? tally.last : undefined;
   if (only && (only.replaced || tally.duplicates > 0))
     return output.note(describeDuplicate(only, topic));
-  const added = progress.count - tally.duplicates;
   const what = only ? `job ${only.id}` : formatQuantity(added, 'job');
   await output.note(`Published ${what} to "${topic}"${rate}.`);
 }
@@ -84,11 +114,22 @@ const describeDuplicate = ({ id, replaced }: PublishReceipt, topic: string): str
     ? `Replaced job ${id} in "${topic}".`
     : `Published nothing, because job ${id} in "${topic}" has the same deduplication ID.`;
 
+function describeDeadDuplicates({ deadDuplicates, deadLetters }: Tally, topic: string): string {
+  const ids = `${deadLetters.join(', ')}${deadDuplicates > deadLetters.length ? ' and others' : ''}`;
+  return deadDuplicates === 1
+    ? `Did not publish 1 job to "${topic}", because the dead letter ${ids} has the same deduplication ID.`
+    : `Did not publish ${formatQuantity(deadDuplicates, 'job')} to "${topic}", because the dead letters ${ids} have the same deduplication IDs.`;
+}
+
 interface Tally {
   readonly progress: Progress;
   readonly shared: SharedIds;
-  /** Number of messages that were dropped as duplicates. */
+  /** Number of messages that were dropped as duplicates, excluding `deadDuplicates`. */
   duplicates: number;
+  /** Number of messages that were skipped because dead letters have their deduplication IDs. */
+  deadDuplicates: number;
+  /** The IDs of the first of those dead letters. */
+  readonly deadLetters: string[];
   /** Number of messages in a request whose outcome is unknown. */
   uncertain: number;
   last?: PublishReceipt | undefined;
@@ -108,11 +149,17 @@ async function publishBatch(
 ): Promise<void> {
   const { progress } = tally;
   try {
-    const receipts = await session.client.topic(topic).publishMany(batch, session.gracefulCall);
+    const options: DeadDuplicateOptions = { ...session.gracefulCall, [DEAD_DUPLICATES]: 'quiet' };
+    const receipts = await session.client.topic(topic).publishMany(batch, options);
+    const deadLetters = receipts.flatMap(({ deadLetter }) => deadLetter ?? []);
+    tally.deadDuplicates += deadLetters.length;
+    tally.deadLetters.push(
+      ...deadLetters.slice(0, DEAD_LETTERS_SHOWN_MAX - tally.deadLetters.length),
+    );
     // The receipt of a retried request is a duplicate too, even if its message has no deduplication ID.
     tally.duplicates += receipts.filter(
-      ({ duplicate, replaced }, index) =>
-        duplicate && !replaced && batch[index]?.dedupId !== undefined,
+      ({ duplicate, replaced, deadLetter }, index) =>
+        duplicate && !replaced && deadLetter === undefined && batch[index]?.dedupId !== undefined,
     ).length;
     tally.shared.notePublished(batch, receipts);
     tally.last = receipts.at(-1);

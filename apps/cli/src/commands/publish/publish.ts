@@ -1,4 +1,5 @@
 import type { PublishReceipt } from '@rrmq/client';
+import { DEAD_DUPLICATES, type DeadDuplicateOptions } from '@rrmq/client/internal';
 import { findDedupConflict } from '@rrmq/contract/internal';
 import { Option } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
@@ -117,7 +118,8 @@ async function publishAndWait(
   }
   for await (const message of messages) {
     if (io.stop.aborted) break;
-    const [receipt] = await client.topic(topic).publishMany([message], gracefulCall);
+    const single: DeadDuplicateOptions = { ...gracefulCall, [DEAD_DUPLICATES]: 'refuse' };
+    const [receipt] = await client.topic(topic).publishMany([message], single);
     const { id } = receipt as PublishReceipt;
     return waitForResult(session, topic, id, options);
   }
@@ -153,10 +155,13 @@ If you have edited "body" so that it differs from "bodyText", "body" is used.
 
 --wait needs a topic with retention, and has the exit codes of \`rrmq wait\`.
 A duplicate is not an error. --print-ids -o json reports it as "duplicate".
+If a dead letter has the deduplication ID of a job, the command publishes the
+other jobs, and then fails. --print-ids -o json reports it as "deadLetter".
 
 Jobs are published in order, and retries do not create duplicates. If one
-job fails, the command stops and prints the --skip value to resume with.
-After Ctrl-C, the command waits briefly for the request in flight to finish.
+job is invalid or a request fails, the command stops and prints the --skip
+value to resume with. After Ctrl-C, the command waits briefly for the request
+in flight to finish.
 
 Examples:
   $ rrmq publish orders '{"id":1}' '{"id":2}'

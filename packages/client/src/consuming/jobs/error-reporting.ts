@@ -1,6 +1,7 @@
-import { type RrmqError, asSentence, reasonOf } from '../../common/error.ts';
+import { type RrmqError, asSentence, hasCode, reasonOf } from '../../common/error.ts';
 import { describeFailure } from '../../handlers/failure-text.ts';
 import { captureContext, emitWarning } from '../../platform/runtime.ts';
+import { warnOfSkipped } from '../../publishing/dead-duplicates.ts';
 import type { Delivery } from './delivery.ts';
 
 type OnError<Body> = (error: unknown, delivery: Delivery<Body>) => unknown;
@@ -16,7 +17,7 @@ export interface ErrorReporter<Body> {
   readonly handlerFailed: OnError<Body>;
   /** Reports a failed settlement or a lost lease. */
   readonly settleFailed: OnError<Body>;
-  /** Reports a result, a progress value or output that could not be stored. */
+  /** Reports a result, a progress value, output or a follow-up message that could not be stored. */
   readonly valueLost: OnError<Body>;
   readonly receiveFailed: (error: RrmqError) => void;
 }
@@ -41,6 +42,8 @@ export function createReporter<Body>(
   };
   let hasWarnedOfValue = false;
   const warnOfValue: OnError<Body> = (error, delivery) => {
+    if (hasCode(error, 'duplicate-of-dead-letter'))
+      return warnOfSkipped(`The ack of job ${delivery.id} in topic ${name}`, error as RrmqError);
     if (!hasWarnedOfValue) warnOfLostValue(topic, error, delivery);
     hasWarnedOfValue = true;
   };

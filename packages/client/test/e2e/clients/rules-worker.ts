@@ -213,7 +213,8 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
     ...(onFailed && { onFailed: (job, caught) => start(onFailed, job, { caught }) }),
     ...(onDead && { onDead: (dead) => start(onDead, dead) }),
     onError: (error) => {
-      if (String(error).includes('needs a higher cluster version')) console.error(String(error));
+      if (/needs a higher cluster version|because the dead letter/.test(String(error)))
+        console.error(String(error));
     },
     onReceiveError: () => undefined,
   };
@@ -419,7 +420,8 @@ function run(op: Program, scope: Scope): unknown {
   if ('stepEmit' in op) return scope.step?.emit(op.stepEmit);
   if ('update' in op) return job().update(op.update);
   if ('next' in op) return scope.next?.();
-  if ('followUp' in op) return job().publish(`${worker.prefix}child`, op.followUp);
+  if ('followUp' in op)
+    return job().publish(`${worker.prefix}child`, op.followUp, { dedupId: op.dedupId });
   if ('publishAndWait' in op)
     return client.topic(`${worker.prefix}child`).publishAndWait(op.publishAndWait);
   if ('guard' in op) return job().guard(op.guard, { before: op.before, removed: op.removed });

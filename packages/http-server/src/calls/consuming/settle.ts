@@ -99,7 +99,11 @@ function resultFieldsText(settled: Settled | undefined, clocks: Clocks): string 
     const holder = deadLetter === undefined ? '' : `,"deadLetter":"${idText(deadLetter)}"`;
     return `,"ok":false,"code":"${code}"${holder}`;
   }
-  const { already, leaseExpiresAt } = settled;
+  const { already, leaseExpiresAt, skipped } = settled;
+  if (skipped !== undefined) {
+    const list = skipped.map((each) => ({ ...each, deadLetter: idText(each.deadLetter) }));
+    return `,"ok":true,"skipped":${JSON.stringify(list)}`;
+  }
   const until =
     leaseExpiresAt === undefined ? '' : `,"leaseExpiresAt":"${timeText(leaseExpiresAt, clocks)}"`;
   return already ? `,"ok":true,"already":true${until}` : `,"ok":true${until}`;

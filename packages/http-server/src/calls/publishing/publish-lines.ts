@@ -7,7 +7,7 @@ import {
   problemOf,
   reducedBatchSize,
 } from '@rrmq/contract/internal';
-import { type NewMessage, type QueueResult, encodeCommand } from '@rrmq/queue';
+import { type NewMessage, type QueueResult, encodeCommand, messageId } from '@rrmq/queue';
 import { type Publish, messagesFeature } from '@rrmq/queue/internal';
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
 import { explainLine } from '../../json/json-reader.ts';
@@ -30,6 +30,7 @@ import { PRODUCER_HEADERS } from '../../request/parameters.ts';
 import { undelayedCount } from '../../request/proposals.ts';
 import { commandError, unknownTopic } from '../../request/queue-errors.ts';
 import { BODY_BUDGET_EXCEEDED } from '../../wire/request-body.ts';
+import { skipsDeadDuplicates } from './dead-duplicates.ts';
 import { checkUniqueJobs } from './fan-out.ts';
 import {
   type HeaderFields,
@@ -216,7 +217,8 @@ class LineUpload {
   async #publish({ messages, lines }: Batch): Promise<ErrorReply | undefined> {
     const { topic, waitMs } = this.#input;
     const { leaderChanges, limits } = this.#call.node;
-    const command: Publish = { kind: 'publish', topic, producer: undefined, messages };
+    const skipsDead = skipsDeadDuplicates(this.#call, messages) || undefined;
+    const command: Publish = { kind: 'publish', topic, producer: undefined, messages, skipsDead };
     const bytes = encodeCommand(command);
     const giveUpAtMs = performance.now() + waitMs;
     for (;;) {
@@ -256,6 +258,13 @@ class LineUpload {
     this.#done.duplicates += result.repeated.length;
     const replaced = result.repeated.filter((each) => each.replaced).length;
     if (replaced > 0) this.#done.replaced = (this.#done.replaced ?? 0) + replaced;
+    for (const { sequence } of result.repeated.filter(({ isDead }) => isDead)) {
+      this.#done.deadDuplicates = (this.#done.deadDuplicates ?? 0) + 1;
+      // An upload can have any length, so the list is bounded.
+      const listed = (this.#done.deadLetters ??= []);
+      if (listed.length < MESSAGES_PER_CALL_MAX)
+        listed.push(messageId(result.topicNumber, sequence));
+    }
     return undefined;
   }
 

@@ -12,6 +12,7 @@ import { propose, withIdempotencyKey, withTopic } from '../../request/proposals.
 import { commandError } from '../../request/queue-errors.ts';
 import { findResult, withFirstResponse } from '../../request/repeats.ts';
 import { parseMessageId } from '../../selecting/job-lookup.ts';
+import { skipsDeadDuplicates } from './dead-duplicates.ts';
 import { checkUniqueJobs, withBlocked } from './fan-out.ts';
 import { checkTiming } from './message-timing.ts';
 import { isList, parseMessages, withTraceContext } from './new-messages.ts';
@@ -50,7 +51,8 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   if (uniqueError !== undefined && findResult(call) === undefined) return uniqueError;
   const predecessor =
     query.predecessor === undefined ? undefined : parseMessageId(query.predecessor);
-  const command = { kind: 'publish', topic, producer, messages, predecessor } as const;
+  const skipsDead = skipsDeadDuplicates(call, messages) || undefined;
+  const command = { kind: 'publish', topic, producer, messages, predecessor, skipsDead } as const;
   const commit = (): undefined =>
     propose(call, withIdempotencyKey(call, command), (result, at) => {
       if (!result.ok) {
@@ -100,6 +102,8 @@ interface Range {
   readonly publishedAt: number | undefined;
   readonly duplicate: boolean;
   readonly replaced?: true;
+  /** Set for the duplicate of a dead letter, which always has a range of its own. */
+  readonly deadLetter?: string;
 }
 
 /**
@@ -144,7 +148,8 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
       last.sequence + last.count === sequence &&
       last.publishedAt === publishedAt &&
       last.duplicate === duplicate &&
-      last.replaced === first?.replaced
+      last.replaced === first?.replaced &&
+      (last.deadLetter ?? first?.isDead) === undefined
     ) {
       last.count += 1;
     } else {
@@ -154,6 +159,7 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
         publishedAt,
         duplicate,
         ...(first?.replaced && { replaced: true }),
+        ...(first?.isDead && { deadLetter: messageId(result.topicNumber, sequence) }),
       });
     }
   }
@@ -177,7 +183,8 @@ function messagesText(topicNumber: number, range: Range, clocks: Clocks): string
   return text;
 }
 
-function restText({ publishedAt, duplicate, replaced }: Range, clocks: Clocks): string {
+function restText({ publishedAt, duplicate, replaced, deadLetter }: Range, clocks: Clocks): string {
   const time = publishedAt === undefined ? '' : `,"publishedAt":"${timeText(publishedAt, clocks)}"`;
-  return `${time},"duplicate":${duplicate}${replaced ? ',"replaced":true' : ''}}`;
+  const holder = deadLetter === undefined ? '' : `,"deadLetter":"${deadLetter}"`;
+  return `${time},"duplicate":${duplicate}${replaced ? ',"replaced":true' : ''}${holder}}`;
 }

@@ -15,6 +15,8 @@ class Receipt:
     duplicate: bool
     replaced: bool = False
     """Whether the message has replaced a job that had not started. `duplicate` is then true as well."""
+    dead_letter: str | None = None
+    """The dead letter that has the message's `dedup_id`. `publish_many` has then skipped the message."""
 
 
 class _Finished(Coroutine[Any, Any, T]):

@@ -14,6 +14,7 @@ from .._handlers.failures import Outdated
 from .._handlers.settlements import LOST_CODES, Kind, Settlement, fail_attempt, postpone
 from .._messages.codec import BATCH_BYTES_MAX, encode, to_array
 from .._messages.delivery import Delivery
+from .._publishing.dead_duplicates import SKIP_PREFERENCE, describe_skipped
 from .._transport.transport import BLOCKED_CODES, Transport, is_outage, topic_path
 
 # A crash repeats the work of unsettled jobs, so the worker stops receiving at these counts.
@@ -153,12 +154,15 @@ class Settler:
     async def _send(self, batch: list[Settlement]) -> None:
         groups = {kind: [each for each in batch if each.kind == kind] for kind in get_args(Kind)}
         lists = [b'"%b":%b' % (kind.encode(), encode_list(group)) for kind, group in groups.items() if group]
+        headers = {**self._transport.worker_header, **self.report_slots()}
+        if any(each.targets for each in batch):
+            headers["Prefer"] = ", ".join(filter(None, [headers.get("Prefer"), SKIP_PREFERENCE]))
         sent_at = monotonic()
         try:
             response = await self._transport.request(
                 topic_path(self._topic, "settle"),
                 b"{%b}" % b",".join(lists),
-                headers={**self._transport.worker_header, **self.report_slots()},
+                headers=headers,
                 urgent=True,
             )
         except RrmqError as error:
@@ -193,6 +197,11 @@ class Settler:
             if job_id := result.get("deadLetter"):
                 detail = f"The dead letter {job_id} has the same deduplication ID. Redrive or delete it."
             return self._handle_refusal(settlement, result["code"], detail)
+        if skipped := result.get("skipped"):
+            text = describe_skipped("follow-up message", [each["deadLetter"] for each in skipped])
+            log.warning(
+                "The ack of job %s in %r is incomplete. %s", settlement.delivery.id, self._topic, text
+            )
         if arguments := settlement.completion or settlement.find_failure():
             self._start_hook(*arguments)
         if settlement.kind != "progress":
@@ -231,7 +240,7 @@ class Settler:
             if code in LOST_CODES:
                 delivery.interrupt()
         elif is_failure:
-            # A retry would repeat the handler's work, only to meet the same dead letter.
+            # A dead letter fails an ack if a proxy removes `Prefer`. A retry would only meet it again.
             is_final = code == "duplicate-of-dead-letter"
             self.unsent.append(fail_attempt(delivery, self._topic, RuntimeError(reason), is_final=is_final))
         elif self._is_closing:

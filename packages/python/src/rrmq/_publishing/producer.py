@@ -20,6 +20,7 @@ from .._messages.stored import describe_death
 from .._messages.waits import waits
 from .._platform.network import LimitReached
 from .._transport.transport import POLL_SECONDS, Transport, topic_path
+from .dead_duplicates import SKIP_PREFERENCE, describe_skipped
 from .local_jobs import find_local_job, refuse_local_job
 
 # A request's timeouts double with each retry, so a wait starts over often to notice the end of an outage.
@@ -44,24 +45,43 @@ class BaseTopic(Generic[Body, Result]):
         self._codec = codec
 
     async def _publish(
-        self, messages: list[bytes], replies: list[Json] | None = None, predecessor: str | None = None
+        self,
+        messages: list[bytes],
+        replies: list[Json] | None = None,
+        predecessor: str | None = None,
+        *,
+        skips_dead: bool = False,
     ) -> list[Receipt]:
         """Publishes messages, and adds the cluster's full reply for each to `replies`.
 
-        The job with the ID `predecessor` does not make them duplicates.
+        The job with the ID `predecessor` does not make them duplicates. The duplicate of a dead letter fails
+        its request, unless `skips_dead` is set.
         """
         path = topic_path(self.name, "messages") + (f"?predecessor={predecessor}" if predecessor else "")
         with sending(self.name, messages) as traced:
-            return await self._send_batches(path, traced, [] if replies is None else replies)
+            headers = {"Prefer": SKIP_PREFERENCE} if skips_dead else {}
+            return await self._send_batches(path, traced, [] if replies is None else replies, headers)
 
-    async def _send_batches(self, path: str, messages: list[bytes], replies: list[Json]) -> list[Receipt]:
+    async def _publish_many(self, messages: list[bytes]) -> list[Receipt]:
+        """Publishes all messages except the duplicates of dead letters, which it logs."""
+        replies: list[Json] = []
+        try:
+            return await self._publish(messages, replies, skips_dead=True)
+        finally:
+            if dead_letters := [each["deadLetter"] for each in replies if "deadLetter" in each]:
+                text = describe_skipped("message", dead_letters)
+                log.warning("A batch for topic %r is incomplete. %s", self.name, text)
+
+    async def _send_batches(
+        self, path: str, messages: list[bytes], replies: list[Json], headers: dict[str, str]
+    ) -> list[Receipt]:
         receipts: list[Receipt] = []
         count_max = MESSAGES_PER_CALL_MAX
         while batch := messages[len(receipts) : len(receipts) + count_max]:
             count = count_fitting(batch, count_max)
             body = b'{"messages":%b}' % to_array(batch[:count])
             try:
-                response = await self._sender.request(path, body)
+                response = await self._sender.request(path, body, headers=headers)
             except RrmqError as error:
                 if (
                     error.code in ("too-many-copies", "body-too-large")
@@ -73,7 +93,11 @@ class BaseTopic(Generic[Body, Result]):
                 error.published = receipts
                 raise
             for each in response.json()["messages"]:
-                receipts.append(Receipt(each["id"], each["duplicate"], each.get("replaced", False)))
+                receipts.append(
+                    Receipt(
+                        each["id"], each["duplicate"], each.get("replaced", False), each.get("deadLetter")
+                    )
+                )
                 replies.append(each)
         return receipts
 

@@ -76,14 +76,35 @@ def _warn_once(text: str) -> None:
     log.warning("%s", text)
 
 
+def _isolate_dead_duplicate(
+    databases: Sequence[str | None], publish: Callable[[], object]
+) -> Callable[[], None]:
+    """Makes a publish that waits for a commit log the error `duplicate-of-dead-letter` instead of raising it.
+
+    After an exception, Django would drop the later messages of the committed transaction.
+    """
+    is_deferred = any(transaction.get_connection(each).in_atomic_block for each in databases)
+
+    def publish_or_log() -> None:
+        try:
+            publish()
+        except RrmqError as error:
+            if not is_deferred or error.code != "duplicate-of-dead-letter":
+                raise
+            log.error("A message was not published after its transaction had committed. %s", error)
+
+    return publish_or_log
+
+
 def on_commits(databases: Sequence[str], callback: Callable[[], object]) -> None:
     """Calls `callback` after the last commit, and never if one of the databases rolls back."""
     pending = set(databases)
+    publish = _isolate_dead_duplicate(databases, callback)
 
     def note_commit(alias: str) -> None:
         pending.discard(alias)
         if not pending:
-            callback()
+            publish()
 
     for alias in databases:
         transaction.on_commit(partial(note_commit, alias), alias)
@@ -130,7 +151,8 @@ def publish_on_commit(
     """Validates and encodes a message now, and publishes it after the current transaction commits.
 
     `using` and `robust` have the same meaning as in Django's `transaction.on_commit`. Unless `robust` is set,
-    the call raises before the commit if the topic does not exist.
+    the call raises before the commit if the topic does not exist. If a dead letter has the message's
+    `dedup_id`, the error is logged after the commit, and the transaction's other messages are published.
     """
     refuse_extra(extra, 'publish_on_commit(topic, data, name="welcome")')
     if not isinstance(topic, Topic):
@@ -146,7 +168,5 @@ def publish_on_commit(
     if will_commit(using) and not robust:
         check_topic(topic, size)
 
-    def publish() -> None:
-        topic._send([message])
-
+    publish = _isolate_dead_duplicate([using], lambda: topic._send([message]))
     transaction.on_commit(publish, using, robust)

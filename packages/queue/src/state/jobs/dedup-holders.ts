@@ -1,6 +1,6 @@
 // Finds the live job that holds a dedup ID. The rules for duplicates depend on these results.
 import { has } from '@rrmq/contract/features';
-import type { JobFields } from '../../message/job-fields.ts';
+import { type JobFields, isParked } from '../../message/job-fields.ts';
 import { headFieldsIn, jobFieldsIn } from '../../message/message-encoding.ts';
 import type { Message } from '../../message/message.ts';
 import type { MessageRun } from '../../store/message-run.ts';
@@ -62,6 +62,21 @@ export function findDeadJob(
   if (message === undefined) return undefined;
   const { topicNumber, sequence } = identityOf(topic.number, message);
   return topicNumber === topic.number && sequence === original ? message : undefined;
+}
+
+/** Returns whether the job that was published to a topic with the sequence `original` is unfinished in its `deadLetterTo` topic. */
+export function isInDeadLetterTopic(state: QueueState, topic: Topic, original: number): boolean {
+  const { deadLetterTo } = topic.settings;
+  const target = deadLetterTo && state.topics.get(deadLetterTo.topic);
+  if (target === undefined || target === topic) return false;
+  const id = { topicNumber: topic.number, sequence: original };
+  const [current] = state.jobIndex.find(target.slot, Term.id(id));
+  if (current === undefined) return false;
+  const head = target.live.find(current)?.head();
+  const fields = head ? headFieldsIn(head, current) : target.dead.find(current)?.message;
+  if (fields === undefined || !isParked(target.number, fields.job)) return false;
+  const { topicNumber, sequence } = identityOf(target.number, fields);
+  return topicNumber === topic.number && sequence === original;
 }
 
 /** Returns the original sequence of a job that was redriven or moved back into its topic, and so still reserves its dedup ID. */

@@ -103,6 +103,24 @@ export const MESSAGE_SCRIPTS: readonly RuleScript[] = [
     },
   },
   {
+    name: 'duplicates of a dead letter within its window',
+    version: 27,
+    play(t) {
+      const message = { contentType: '', body: 'step' };
+      const steps = [{ name: 'step', topic: 't', after: [], runAnyway: false, message }];
+      const identity = { dedupId: 'flow' };
+      const flow = { kind: 'publish-flow', steps, retentionMs: 60_000, identity } as const;
+      t.create('t');
+      t.publish({ text: 'dead', dedupId: 'dead' });
+      t.run(flow);
+      t.receive(2);
+      t.reject('dead');
+      t.reject('step');
+      t.publish('other', { text: 'again', dedupId: 'dead' });
+      t.run(flow);
+    },
+  },
+  {
     name: 'a follow-up message with the dedup ID of its own job',
     version: 24,
     play(t) {
