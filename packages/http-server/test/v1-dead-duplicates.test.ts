@@ -60,7 +60,7 @@ describe('the duplicate of a dead letter', () => {
       publish: messages.map((each) => ({ topic: 'orders', ...each })),
     };
     const ack = async (head?: object) =>
-      (await t.ok('POST', 'topics/orders/ack', body, head))['settled'];
+      (await t.send('POST', 'topics/orders/ack', body, head))['settled'];
     expect(await ack()).toMatchObject([{ ok: false, ...REFUSED }]);
     const skipped = [
       { position: 0, deadLetter: '1-1' },

@@ -42,7 +42,7 @@ async def test_async_publish_many_skips_it(async_topic: rrmq.AsyncTopic, dead_le
 
 
 def test_a_task_is_enqueued_again_after_it_has_died(cluster: Cluster, topic: rrmq.Topic) -> None:
-    @topic.task(dedup_id="{order}")
+    @topic.task(name="bill", dedup_id="{order}")
     def bill(order: int) -> None: ...
 
     bill.enqueue(2)

@@ -28,6 +28,7 @@ const EXPECTED_ERRORS = [
   'topic-full',
   'in-progress',
   'no-move',
+  'duplicate-of-dead-letter',
 ] as const;
 
 /** Returns random settings under which only an ack removes a message. */
@@ -81,7 +82,8 @@ export function startMoveAdmin(client: Client): void {
       return { kind: 'start-move', topic, ...to, ...(random.chance(0.5) && { ratePerSecond: 3 }) };
     }
     const messages = Array.from({ length: random.between(1, 4) }, message);
-    return { kind: 'publish', topic, producer: undefined, messages };
+    const skipsDead = has(view, 'deadDuplicates') || undefined;
+    return { kind: 'publish', topic, producer: undefined, messages, skipsDead };
   };
   repeat(client, ADMIN_THINK_MS, (view, done) => {
     if (!has(view, 'moveTasks')) return done();

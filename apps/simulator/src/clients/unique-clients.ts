@@ -64,13 +64,18 @@ export function startUniqueProducer(client: Client): void {
     if (random.chance(0.1)) return { kind: 'update-topic', topic, settings: settingsOf(random) };
     if (random.chance(0.1)) return { kind: 'redrive', topic };
     const messages = Array.from({ length: random.between(1, 3) }, message);
-    return { kind: 'publish', topic, producer: undefined, messages };
+    const skipsDead = has(view, 'deadDuplicates') || undefined;
+    return { kind: 'publish', topic, producer: undefined, messages, skipsDead };
   };
   repeat(client, PRODUCER_THINK_MS, (view, done) => {
     if (!has(view, 'uniqueJobs')) return done();
     const command = commandFor(view);
     return client.retry(client.once(command), (result) => {
-      requireResult(command.kind, result, ['topic-exists', 'in-progress']);
+      requireResult(command.kind, result, [
+        'topic-exists',
+        'in-progress',
+        'duplicate-of-dead-letter',
+      ]);
       done();
     });
   });

@@ -107,6 +107,7 @@ describe('the table of scenarios', () => {
       'hook-errors',
       'instrumentation',
       'crashes',
+      'dead-duplicates',
       'unique',
       'held-keys',
       'context',

@@ -326,7 +326,10 @@ async function publishWithoutDeleting(): Promise<void> {
       await (await client.topic(topic).receive())[0]?.reject();
       await using _ = await relay();
       await untilLeft(0);
-      expect(await listBodies()).toEqual([]);
+      expect([await listBodies(), errors.join()]).toEqual([
+        ['dead'],
+        expect.not.stringContaining('dead letter'),
+      ]);
     },
   );
 
@@ -339,7 +342,7 @@ async function publishWithoutDeleting(): Promise<void> {
     await using _ = await relay();
     await untilError(`dead letter "${id}"`);
     await untilLeft(2);
-    expect(await listBodies()).toEqual(['other']);
+    expect(await listBodies()).toEqual(['wrong', 'other']);
     await client.topic(topic).cancel(id);
     expect(await untilBodies(3)).toEqual(['other', 'right', 'later']);
   });
