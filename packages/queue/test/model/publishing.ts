@@ -141,9 +141,9 @@ export function publishFollowUps(
     const messages = own.map((each) => each.message);
     const found = deduplicate(state, source, messages, { acked });
     for (const { position, sequence } of found.repeated.filter(({ isDead }) => isDead)) {
-      const deadLetter = { topicNumber: source.number, sequence };
-      if (!skipsDead) return heldByDeadLetter(deadLetter);
-      deadLetters.set(own[position], deadLetter);
+      const holder = { topicNumber: source.number, sequence };
+      if (!skipsDead) return heldByDeadLetter(holder);
+      deadLetters.set(own[position], holder);
     }
     const refusal = checkReplacements(found);
     if (refusal !== undefined) return refusal;
@@ -164,8 +164,8 @@ export function publishFollowUps(
   for (const copy of fanOuts.flatMap((fanOut) => addFanOut(state, fanOut))) divert(state, copy);
   for (const found of batches) applyDuplicates(state, found);
   return followUps.flatMap((each, position) => {
-    const deadLetter = deadLetters.get(each);
-    return deadLetter ? [{ position, deadLetter }] : [];
+    const holder = deadLetters.get(each);
+    return holder ? [{ position, deadLetter: holder }] : [];
   });
 }
 

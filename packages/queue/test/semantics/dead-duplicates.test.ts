@@ -93,12 +93,12 @@ describeRules('the duplicate of a dead letter', (start) => {
   });
 
   it.each([
-    ['with dedupStrict', { dedupStrict: true }, 'dead', {}, { count: 1 }],
-    ['if the outbox has generated its ID', {}, 'rrmq-outbox-1', {}, HELD],
-    ['with trustsWindow', {}, 'dead', { trustsWindow: true }, HELD],
+    ['with dedupStrict', { dedupStrict: true }, ['dead', {}], { count: 1 }],
+    ['if the outbox has generated its ID', {}, ['rrmq-outbox-1', {}], HELD],
+    ['with trustsWindow', {}, ['dead', { trustsWindow: true }], HELD],
   ] as const)(
     'is an ordinary duplicate within its window %s',
-    async (_, settings, id, options, later) => {
+    async (_, settings, [id, options], later) => {
       const t = await start(settings);
       addDeadLetter(t, id);
       expect(t.run(publishOf([id], options))).toEqual(

@@ -47,7 +47,8 @@ describeRules('unique jobs', (start) => {
   it('is not blocked by a dead letter that was published without the option', async () => {
     const t = await start();
     t.bury({ text: 'a', dedupId: 'd' });
-    t.publish({ text: 'b', dedupId: 'd' }, { text: 'c', ...FINISHED });
+    t.publish({ text: 'b', dedupId: 'd' });
+    t.publish({ text: 'c', ...FINISHED });
     expect(t.states()).toEqual({ a: 'dead', c: 'ready' });
   });
 
