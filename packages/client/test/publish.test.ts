@@ -345,7 +345,7 @@ describe('the response to a publish', () => {
     await using node = await V1Node.start((_, response) => json(response, 201, answer));
     await using client = connect(node.url);
     expect(await client.topic('t').publishMany(messages)).toEqual(receipts);
-    expect(node.seen[0]?.headers['prefer']).toBe('return=minimal');
+    expect(node.seen[0]?.headers['prefer']).toBe('return=minimal, dead-duplicates=skip');
   });
 
   it.each([
