@@ -17,6 +17,7 @@ import {
   someHeldKeyHistories,
   someOrderedKeyHistories,
 } from './support/some-conversations.ts';
+import { someDeadDuplicates } from './support/some-dead-duplicates.ts';
 import {
   someDurableHistories,
   someDurableSteps,
@@ -227,6 +228,10 @@ describe('the machine', () => {
     [
       'any history with jobs that start by priority within their key',
       somePrioritySteps.map((steps) => [RAISE, ...steps]),
+    ],
+    [
+      'any history with jobs whose dedup IDs belong to dead letters',
+      someDeadDuplicates.map((steps) => [RAISE, ...steps]),
     ],
     [
       'any history with unique jobs, crash limits and options for dead letters',

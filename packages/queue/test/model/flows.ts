@@ -51,7 +51,7 @@ function findRepeat(state: ReferenceState, flow: ModelFlow): QueueResult | undef
   if (hasStopped && has(state, 'freedDedupIds') && !first?.settings.dedupStrict) {
     if (open === undefined || stateOf(flow) === 'cancelled') return undefined;
     const own = { topicNumber: open.topic.number, sequence: open.held?.message.sequence ?? 0 };
-    if (!isInWindow) return heldByDeadLetter(open.original ?? own);
+    if (!isInWindow || has(state, 'deadDuplicates')) return heldByDeadLetter(open.original ?? own);
   }
   return open || isInWindow ? { ok: true, kind: 'flow-repeated', flow: flow.number } : undefined;
 }

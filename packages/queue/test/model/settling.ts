@@ -172,16 +172,21 @@ function settleLeased(state: ReferenceState, target: Leased, settlement: Settlem
     ...each,
     message: inheritSchedule(state, topic, held, each.message),
   });
-  const refusal =
+  const skipped =
     'publish' in settlement
-      ? publishFollowUps(state, settlement.publish.map(inherit), held)
-      : undefined;
-  if (typeof refusal === 'string') return { ok: false, code: refusal };
-  if (refusal !== undefined) return refusal;
+      ? publishFollowUps(
+          state,
+          settlement.publish.map(inherit),
+          held,
+          settlement.skipsDead === true,
+        )
+      : [];
+  if (typeof skipped === 'string') return { ok: false, code: skipped };
+  if (!Array.isArray(skipped)) return skipped;
   if (settlement.action !== 'ack') saveFirstDelivery(state, target);
   rememberSettlement(topic, held, settlement.action);
   end(state, target, settlement);
-  return { ok: true, already: false };
+  return { ok: true, already: false, ...(skipped.length > 0 && { skipped }) };
 }
 
 function extend(

@@ -671,7 +671,41 @@ const version27: Row[] = [
 ];
 
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
+const DEDUPLICATED = { contentType: '', body: Buffer.from('a'), dedupId: 'd' };
+
 const version28: Row[] = [
+  [
+    'publish that skips the duplicates of dead letters',
+    '01 02 1000 01000000 74 01000000 20000000 00000000 01000000 61 01000000 64',
+    { kind: 'publish', topic: 't', producer: undefined, messages: [DEDUPLICATED], skipsDead: true },
+  ],
+  [
+    'publish that trusts the deduplication window',
+    '01 02 2000 01000000 74 01000000 20000000 00000000 01000000 61 01000000 64',
+    {
+      kind: 'publish',
+      topic: 't',
+      producer: undefined,
+      messages: [DEDUPLICATED],
+      trustsWindow: true,
+    },
+  ],
+  [
+    'ack that skips the duplicates of dead letters',
+    `01 0b 0000 01000000 74 01000000 01 50 ${'00'.repeat(28)} 01000000 01000000 75 20000000 00000000 01000000 61 01000000 64`,
+    {
+      kind: 'settle',
+      topic: 't',
+      settle: [
+        {
+          action: 'ack',
+          token: Buffer.alloc(28),
+          publish: [{ topic: 'u', message: DEDUPLICATED }],
+          skipsDead: true,
+        },
+      ],
+    },
+  ],
   [
     'record-steps that closes a calls step',
     `01 29 0000 ${LEASE_HEX} 01000000 20 01000000 61 04 01 00`,
