@@ -96,10 +96,23 @@ describe('rrmq publish', () => {
     expect(await real.bodies(topic)).toEqual(texts);
   });
 
-  it('warns of UTF-16 without a byte order mark, which can be valid UTF-8', async () => {
-    const stdin = [Buffer.from('a\nb', 'utf16le')];
+  it.each([
+    [['--lines'], 'a\nb'],
+    [['--lines'], 'привет\n'],
+    [['--jsonl'], '1\n2'],
+    [[], 'a'],
+  ])('refuses UTF-16 without a byte order mark with %j: %j', async (flags, text) => {
+    const stdin = [Buffer.from(text, 'utf16le')];
+    const { err } = await real.run(['publish', topic, ...flags], { stdin });
+    expect(err).toContain('is not valid text in UTF-8, or in UTF-16 with a byte order mark');
+    expect(await real.bodies(topic)).toEqual([]);
+  });
+
+  it('stops at a line that Windows PowerShell has appended', async () => {
+    const stdin = [Buffer.concat([Buffer.from('ada\r\n'), Buffer.from('bob\r\n', 'utf16le')])];
     const { err } = await real.run(['publish', topic, '--lines'], { stdin });
-    expect(err).toMatch(/^warning: Line 1 of standard input contains a NUL character\. .*\n$/);
+    expect(err).toContain('Line 2 of standard input is not valid text');
+    expect(await real.bodies(topic)).toEqual(['ada']);
   });
 
   it('preserves JSON numbers that JavaScript cannot represent', async () => {

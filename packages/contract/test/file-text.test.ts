@@ -22,6 +22,9 @@ describe('the text of a file', () => {
     ['truncated UTF-16', Buffer.from(`\uFEFF${TEXT}`, 'utf16le').subarray(0, -1)],
     ['UTF-16 with half a character', Buffer.from('\uFEFF\uD83Da', 'utf16le')],
     ['UTF-16 without a byte order mark', Buffer.from(TEXT, 'utf16le')],
+    ['ASCII in UTF-16 without a byte order mark', Buffer.from('ada', 'utf16le')],
+    ['UTF-16 after UTF-8', Buffer.concat([Buffer.from('a\n'), Buffer.from('b\n', 'utf16le')])],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])],
     ['gzip', gzipSync(TEXT)],
   ])('is not decoded from %s', (_encoding, bytes) => {
     expect(decodeText(bytes)).toBeUndefined();

@@ -53,11 +53,9 @@ export async function* readLines(
   let bytes = 0;
   let number = 1;
   const decode = (piece?: Buffer): string => {
-    try {
-      return decoder?.decode(piece, { stream: piece !== undefined }) ?? '';
-    } catch {
-      throw notText(`Line ${number} of ${name}`);
-    }
+    const text = decoder === undefined ? '' : decoder(piece);
+    if (text === undefined) throw notText(`Line ${number} of ${name}`);
+    return text;
   };
   for await (const chunk of input) {
     // Decoding up to each line feed lets an error name its line.

@@ -139,16 +139,14 @@ async function* parse(
 
 /**
  * Returns a function that converts text to a message. The function prints a warning for the first text that looks like
- * invalid JSON or contains NUL.
+ * invalid JSON.
  */
 function textParser(io: Io): (text: string, what: string) => NewMessage {
   let hasWarned = false;
   return (text, what) => {
     const content = contentOf(text);
     if (content.body !== text || hasWarned) return content;
-    const warning = text.includes('\0')
-      ? `${what} contains a NUL character. Text in UTF-16 must start with a byte order mark.`
-      : describeMalformedJson(text, what, 'published');
+    const warning = describeMalformedJson(text, what, 'published');
     if (warning !== undefined) {
       hasWarned = true;
       warn(io, warning);
