@@ -29,20 +29,30 @@ describe('a retry with the same invocation ID', () => {
     expect([await queue.attributes(), await queue.call('ListQueueTags')]).toEqual(before);
   });
 
-  it('is refused if a restore may have lost the first attempt', async () => {
-    await using node = await startNode();
-    const queue = await TestQueue.create(node);
-    const purge = async (id: string, attempt: number) => {
-      const head = { 'amz-sdk-invocation-id': id, 'amz-sdk-request': `attempt=${attempt}; max=3` };
-      return (await node.json('PurgeQueue', { QueueUrl: queue.url }, head)).status;
-    };
-    expect(await purge('never-arrived', 2)).toBe(200);
-    await node.propose({ kind: 'skip-ids', skip: planIdSkip(node.queue.time, 0) });
-    await queue.send('new');
-    expect(await purge('before-the-restore', 2)).toBe(503);
-    expect(await queue.attributes()).toMatchObject({ ApproximateNumberOfMessages: '1' });
-    expect([await purge('new', 1), await purge('new', 2)]).toEqual([200, 200]);
-  });
+  it.each([
+    ['amz-sdk-invocation-id', 'amz-sdk-request', 'attempt=1; max=3', 'attempt=2; max=3'],
+    ['amz-sdk-invocation-id', 'amz-sdk-retry', '0/0/500', '1/37/495'],
+    ['aws-sdk-invocation-id', 'aws-sdk-retry', '0/0', '1/100'],
+  ])(
+    'in %s and %s purges once, and is refused if a restore may have lost the first attempt',
+    async (idHeader, attemptHeader, first, retry) => {
+      await using node = await startNode();
+      const queue = await TestQueue.create(node);
+      const purge = async (id: string, attempt: string) => {
+        const head = { [idHeader]: id, [attemptHeader]: attempt };
+        return (await node.json('PurgeQueue', { QueueUrl: queue.url }, head)).status;
+      };
+      expect(await purge('never-arrived', retry)).toBe(200);
+      await node.propose({ kind: 'skip-ids', skip: planIdSkip(node.queue.time, 0) });
+      await queue.send('new');
+      expect(await purge('before-the-restore', retry)).toBe(503);
+      expect(await queue.attributes()).toMatchObject({ ApproximateNumberOfMessages: '1' });
+      expect(await purge('new', first)).toBe(200);
+      await queue.send('newer');
+      expect(await purge('new', retry)).toBe(200);
+      expect(await queue.attributes()).toMatchObject({ ApproximateNumberOfMessages: '1' });
+    },
+  );
 
   it('does not bring back a queue, a topic or a subscription that was deleted since', async () => {
     await using node = await startNode();

@@ -17,6 +17,7 @@ import { type ErrorSubject, commandError } from '../request/queue-errors.ts';
 import { findResult } from '../request/repeats.ts';
 import { toStoredKey } from '../request/request-hash.ts';
 import { FORGOTTEN } from '../request/retry-age.ts';
+import { isSdkRetry, readInvocationId } from './sdk-attempts.ts';
 
 /** How long a receive command may take after the long poll has ended. */
 const GRACE_MS = 10_000;
@@ -128,8 +129,9 @@ export class AwsCall {
    */
   async useInvocationId({ identity }: Grant): Promise<boolean> {
     const call = this.#call;
-    const { 'amz-sdk-invocation-id': id, 'x-amz-target': action } = this.request.headers;
-    if (id === undefined || id === '') return false;
+    const id = readInvocationId(this.request.headers);
+    if (id === undefined) return false;
+    const action = this.request.headers['x-amz-target'];
     // AWS has no error for a reused ID, so a different request gets a different key.
     call.idempotencyKey = createHash('sha256')
       .update(JSON.stringify([identity, id, action, this.target]))
@@ -146,8 +148,7 @@ export class AwsCall {
    */
   checkRetry(): ErrorReply | undefined {
     const call = this.#call;
-    const attempt = /\battempt=(\d+)/.exec(String(this.request.headers['amz-sdk-request']))?.[1];
-    if (call.idempotencyKey === undefined || !(Number(attempt) > 1)) return undefined;
+    if (call.idempotencyKey === undefined || !isSdkRetry(this.request.headers)) return undefined;
     const now = logTimeOf(call.node);
     const isForgotten = call.node.queue.mayHaveForgotten({
       key: toStoredKey(call, call.idempotencyKey),
