@@ -10,6 +10,8 @@ describe('A client', () => {
   it.each([
     [{ adminToken: 'admin' }, 'admin'],
     [{ adminToken: 'admin', token: 'client' }, 'client'],
+    [{ token: 'client\n' }, 'client'],
+    [{ adminToken: '\uFEFFadmin\r\n' }, 'admin'],
   ])('with %j authenticates ordinary requests as %s', async (tokens, expected) => {
     await using node = await startRefusing();
     await using client = connect(node.url, tokens);

@@ -141,7 +141,7 @@ describe('connect rejects invalid arguments without revealing secrets', () => {
     ['rrmq_0123456789ab_SECRET', {}],
     ['http://me:100%SECRET@127.0.0.1', {}],
     ['http://127.0.0.1', { token: 'token SECRET' }],
-    ['http://127.0.0.1', { adminToken: 'SECRET\n' }],
+    ['http://127.0.0.1', { adminToken: 'SECRET\nSECRET' }],
     ['http://127.0.0.1', { ca: 'SECRET' }],
   ])('%s %p', (urls, options) => {
     let error: unknown;

@@ -404,7 +404,10 @@ def test_the_response_to_an_interrupted_call_does_not_reach_the_next_call(topic:
     assert topic.publish(2).id != waiting.id
 
 
-@pytest.mark.parametrize(("token", "sent"), [(None, b"admin"), ("", b"admin"), ("own", b"own")])
+@pytest.mark.parametrize(
+    ("token", "sent"),
+    [(None, b"admin"), ("", b"admin"), ("own", b"own"), ("own\n", b"own"), ("\ufeffown\r\n", b"own")],
+)
 async def test_a_client_without_a_token_sends_its_admin_token(
     serve: Serve, publish: Publish, token: str | None, sent: bytes
 ) -> None:
@@ -415,5 +418,5 @@ async def test_a_client_without_a_token_sends_its_admin_token(
         writer.write(ACCEPTED)
         await reader.read()
 
-    await publish(await serve(accept), 1, token=token, admin_token="admin")
+    await publish(await serve(accept), 1, token=token, admin_token="admin\n")
     assert b"Bearer %b\r\n" % sent in heads[0]

@@ -89,7 +89,7 @@ export interface ConnectOptions extends NetworkOptions {
    * `hostname:pid`. In browsers, edge runtimes and Deno, the node uses the client's address instead.
    */
   readonly worker?: string | undefined;
-  /** Client token to send with every request. Create one with `client.tokens.create`. */
+  /** Client token to send with every request. Surrounding whitespace is ignored. Create one with `client.tokens.create`. */
   readonly token?: string | undefined;
   /**
    * Admin token. Without `token`, it is sent with every request. Otherwise it is sent only for cluster changes, backups,
@@ -190,8 +190,10 @@ function parseWorker(given: string | undefined): string | undefined {
   );
 }
 
-/** Validates a token without including it in the error message. */
-function parseToken(name: string, token: string | undefined): string | undefined {
+/** Validates a token without including it in the error message. A secret file usually ends with a newline. */
+function parseToken(name: string, given: string | undefined): string | undefined {
+  // A JavaScript caller may pass the file's `Buffer`.
+  const token = given?.toString().trim();
   if (token === undefined || /^[\x21-\x7e]+$/.test(token)) return token;
   throw new RangeError(`${name} must be one or more visible ASCII characters without spaces.`);
 }

@@ -158,7 +158,7 @@ class Transport:
         self.waits_for_setups = True
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
-        self.token = (options.get("token") or "").strip() or (options.get("admin_token") or "").strip()
+        self.token = _trim_token(options.get("token")) or _trim_token(options.get("admin_token"))
         if self.token:
             if not re.fullmatch(r"[ -~]+", self.token):
                 raise ValueError("The token must consist of printable ASCII characters.")
@@ -417,3 +417,8 @@ class Transport:
         order = sorted(range(len(nodes.urls)), key=lambda index: index in nodes.failed)
         await self.network.search([partial(probe, index) for index in order], timeout)
         nodes.search_at = started + max(SEARCH_SECONDS, (monotonic() - started) / SEARCH_SHARE_MAX)
+
+
+def _trim_token(token: str | None) -> str:
+    """Removes what a secret file adds to a token: whitespace, and on Windows, a byte order mark."""
+    return (token or "").removeprefix("\ufeff").strip()
