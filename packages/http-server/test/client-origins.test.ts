@@ -74,12 +74,13 @@ describe('a node without an admin token', () => {
   });
 
   it.each(['Forwarded', 'X-Forwarded-For', 'X-Real-IP', 'Via'])(
-    'refuses a local request with %s, and names both remedies',
+    'refuses a local request with %s, and says only how to get and send a token',
     async (name) => {
       await using node = await startWithTopic();
       expect(await probe(node, { [name]: '127.0.0.1' })).toEqual([401]);
       const { text } = await node.call('GET', '/v1/topics', undefined, { [name]: 'x' });
-      expect(text).toMatch(/Bearer <token>.*--no-require-tokens/);
+      expect(text).toMatch(/Bearer <token>.*rrmq token create/);
+      expect(text).not.toMatch(/require.tokens/i);
     },
   );
 

@@ -231,7 +231,7 @@ describe('an access key', () => {
       expect((await node.query(action)).status).toBe(200);
     expect(await node.json('ListQueues', {}, { 'X-Forwarded-For': '192.0.2.1' })).toMatchObject({
       code: 'MissingAuthenticationToken',
-      text: expect.stringMatching(/--access-key.*--no-require-tokens/),
+      text: expect.stringMatching(/^(?!.*require-tokens).*rrmq token create --access-key/),
     });
   });
 

@@ -111,7 +111,7 @@ function closedFailure(): NodeFailure {
   const message =
     'The data of this cluster requires a token from every client, for example because it was restored from the backup of such a server.';
   const hint =
-    'To serve it without tokens, set RRMQ_REQUIRE_TOKENS=false and run this command again.';
+    'To keep the data protected, serve it with rrmq-node and an admin token. If everyone who can reach this cluster may read and delete its jobs, run this command again with RRMQ_REQUIRE_TOKENS=false.';
   return new NodeFailure(message, ExitCode.usage, hint);
 }
 

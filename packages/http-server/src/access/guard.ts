@@ -32,12 +32,12 @@ function accessError(code: ProblemCode, detail: string): ErrorReply {
   return new ErrorReply(code, detail, head, 'access');
 }
 
-const REMEDIES =
-  'Send a token in the header "Authorization: Bearer <token>". To serve everyone without a token instead, start the nodes with --no-require-tokens or RRMQ_REQUIRE_TOKENS=false.';
-const MISSING = accessError('unauthorized', `This request requires a token. ${REMEDIES}`);
+const REMEDY =
+  'Send a token in the header "Authorization: Bearer <token>". An administrator can create one with "rrmq token create".';
+const MISSING = accessError('unauthorized', `This request requires a token. ${REMEDY}`);
 const MISSING_REMOTE = accessError(
   'unauthorized',
-  `This request requires a token, because it comes through a proxy, or from another machine than that of this node or its leader. ${REMEDIES}`,
+  `This request requires a token, because it comes through a proxy, or from another machine than that of this node or its leader. ${REMEDY}`,
 );
 const MISSING_ADMIN = accessError(
   'unauthorized',

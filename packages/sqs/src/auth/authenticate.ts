@@ -5,7 +5,7 @@ import { AwsError, awsError } from '../errors.ts';
 import { type SignedRequest, canonicalRequest, parseTarget } from './canonical-request.ts';
 import {
   ALGORITHM,
-  REMEDIES,
+  REMEDY,
   type Signature,
   checkTime,
   claimedRegion,
@@ -57,7 +57,7 @@ async function verify(call: AwsCall): Promise<Caller> {
   if (key === undefined)
     throw awsError(
       'InvalidClientTokenId',
-      `The security token included in the request is invalid. ${REMEDIES}`,
+      `The security token included in the request is invalid. ${REMEDY}`,
     );
   if (!isSignedWith(key, signature, { request, path, query, body }))
     throw mismatch(

@@ -4,8 +4,7 @@ import { type AwsError, awsError } from '../errors.ts';
 
 export const ALGORITHM = 'AWS4-HMAC-SHA256';
 
-export const REMEDIES =
-  'Sign the request with credentials from "rrmq token create --access-key". To serve everyone without credentials instead, start the nodes with --no-require-tokens.';
+export const REMEDY = 'Sign the request with credentials from "rrmq token create --access-key".';
 
 /** How far a client's clock may differ from the leader's. AWS allows the same. */
 const SKEW_MS_MAX = 15 * 60_000;
@@ -99,7 +98,7 @@ function inQuery(query: Query): Fields {
   if (!given.has('X-Amz-Algorithm') && !given.has('X-Amz-Signature'))
     throw awsError(
       'MissingAuthenticationToken',
-      `Request is missing Authentication Token. ${REMEDIES}`,
+      `Request is missing Authentication Token. ${REMEDY}`,
     );
   const field = (name: string): string => {
     const value = given.get(name);

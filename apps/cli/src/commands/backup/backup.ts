@@ -130,7 +130,7 @@ function warnOfTokens(io: Io, { restored, nowRequired }: NonNullable<Restored['t
   if (nowRequired) {
     warn(
       io,
-      'The cluster now requires a token for every request, as it did when the backup was saved. To serve clients without a token, as `rrmq dev` usually does, restart it with RRMQ_REQUIRE_TOKENS=false.',
+      'The cluster now requires a token for every request, as it did when the backup was saved. Give each client a token. An administrator can create one with `rrmq token create`.',
     );
   }
 }

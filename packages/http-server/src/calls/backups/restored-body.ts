@@ -48,7 +48,7 @@ function tokenChanges(
     restored.length > 0 &&
       'The tokens in "restored" are now valid, even if they were revoked after the backup was saved. Revoke a token with DELETE /v1/tokens/{id}.',
     nowRequired &&
-      'The cluster now requires a token for every request, as it did when the backup was saved. To serve clients without a token, start the nodes with --no-require-tokens or RRMQ_REQUIRE_TOKENS=false.',
+      'The cluster now requires a token for every request, as it did when the backup was saved. Give each client a token. An administrator can create one with POST /v1/tokens.',
   ].filter((text) => text !== false);
   return warnings.length === 0 ? undefined : { restored, nowRequired, warning: warnings.join(' ') };
 }
