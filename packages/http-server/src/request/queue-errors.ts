@@ -132,7 +132,7 @@ const details = {
   'results-too-large': (s) =>
     `The step and child results of a job in topic ${topicOf(s)} cannot exceed ${JOB_RESULTS_BYTES_MAX} bytes in total, so nothing was recorded. Store large values elsewhere and return a reference.`,
   'signal-too-late': (s) =>
-    `Job ${messageOf(s)} in topic ${topicOf(s)} no longer accepts the signal ${quote(s.name ?? '')}, because its wait has timed out or lost a race, or the job has finished.`,
+    `Job ${messageOf(s)} in topic ${topicOf(s)} no longer accepts the signal ${quote(s.name ?? '')}, because its wait has timed out or lost a race, or the job has finished. A replayed copy is a new job, so send its signals to the ID of the copy.`,
   'unknown-schedule': ({ name = '' }) =>
     `Schedule ${quote(name)} does not exist. List schedules with GET /v1/schedules.`,
   'too-many-schedules': ({ name = '' }) =>

@@ -21,6 +21,9 @@ export function signal(state: ReferenceState, topic: ReferenceTopic, command: Si
   const before = ownStepOf(state, held)?.flow;
   const known = findStep({ topic, flow: before }, command);
   if (known?.durable.closed) return refused('signal-too-late');
+  const isRepetition = known?.result?.equals(payload) === true;
+  if ('completion' in held && !isRepetition && has(state, 'lateSignals'))
+    return refused('signal-too-late');
   const isOverdue = (known?.durable.until ?? Infinity) <= state.at;
   if (known?.result !== undefined) {
     const spares = known.spares ?? [];

@@ -74,6 +74,18 @@ export const STEP_SCRIPTS: readonly RuleScript[] = [
     },
   },
   {
+    name: 'a new payload for the signal of a completed job',
+    version: 27,
+    play(t) {
+      t.create('t', { retention: { maxMessages: 5 } });
+      t.publish('job');
+      t.receive();
+      signal(t, 'first');
+      t.ack('job');
+      signal(t, 'second');
+    },
+  },
+  {
     name: 'a running step that is reported again with its place',
     version: 15,
     play(t) {
