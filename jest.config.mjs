@@ -55,7 +55,7 @@ const ENGINE = [
   // Random campaigns
   'apps/simulator/test/{campaign,fifo-monitor,lease-monitor,lease-search,mutants,simulator}',
   'packages/client/test/e2e/{consumer-properties,generated-*,problems}',
-  'packages/http-server/test/{fuzz,generated/*,generated-cascades,message-fast-path}',
+  'packages/http-server/test/{fuzz,generated/*,generated-*,message-fast-path}',
   'packages/queue/test/{changed-messages,deferred-rows,flushing,held-families,job-records,journaled-rows}',
   'packages/queue/test/{key-histories,machine,mixed-bodies,model,packed-dedup,ready-times,restore,runs}',
   'packages/queue/test/{semantics/rate-windows,snapshot,some-jobs,sound-stores,watched-jobs,write-back}',

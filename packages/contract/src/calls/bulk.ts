@@ -31,6 +31,13 @@ const filterSchema = partialObject({
   waitsFor: [waitsFor.schema, waitsFor.summary],
 });
 
+/** Bounds each of the two lists in the cursor of a dry run. It is even, so that a full list of refusals ends its last range. */
+export const CURSOR_ENTRIES_MAX = 1000;
+
+const cursorList = (letter: string): string =>
+  `(?:${letter}\\d{1,15}(?:_-?\\d{1,15}){2}){0,${CURSOR_ENTRIES_MAX}}`;
+const CURSOR = new RegExp(`^\\d{1,15}(?:-\\d{1,15}){5,6}${cursorList('g')}${cursorList('t')}$`);
+
 const bulkFields = {
   action: [
     oneOf(['delete', 'reject', 'redrive', 'replay', 'run-now', 'accept']),
@@ -84,9 +91,7 @@ const bulkFields = {
     'For the `delete` action, whether the `dedupId` of each message can be published again immediately. By default it can, unless the message has completed or the outbox generated the ID.',
   ],
   cursor: [
-    anyString
-      .regex(/^\d{1,15}(?:-\d{1,15}){5,6}$/, 'must be the nextCursor of a previous step')
-      .exactOptional(),
+    anyString.regex(CURSOR, 'must be the nextCursor of a previous step').exactOptional(),
     'The `nextCursor` of the previous step, or the `firstCursor` of a dry run.',
   ],
 } as const;

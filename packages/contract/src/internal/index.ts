@@ -18,7 +18,7 @@ export {
   listsBytesCoding,
   splitPayload,
 } from '../http/bytes-coding.ts';
-export type { BulkBody, BulkStep } from '../calls/bulk.ts';
+export { type BulkBody, type BulkStep, CURSOR_ENTRIES_MAX } from '../calls/bulk.ts';
 export {
   type ConflictGroup,
   type StepDifferenceReport,

@@ -11,7 +11,7 @@ import { narrow } from '../../selecting/filters.ts';
 import { parkedFilter } from '../../selecting/parked-jobs.ts';
 import { type Scan, stillExists } from '../../selecting/scanning.ts';
 import { Selection } from '../../selecting/selection.ts';
-import { Admission, NOTHING_ADMITTED } from './admission.ts';
+import { Admission, NOTHING_ADMITTED, canFillUp } from './admission.ts';
 import type { BulkCursor } from './bulk-cursor.ts';
 import { type Forecast, Forecaster } from './bulk-forecast.ts';
 import { type BulkRequest, BulkScope, findHolders, nextHolderCursor } from './bulk-scope.ts';
@@ -40,13 +40,16 @@ export function* planCommand(
   const { scope, holder, selection } = yield* select(call, request, topic, cursor);
   const { messages } = selection;
   const target = queue.topic(body.to ?? topic.name) ?? topic;
-  const admission = new Admission(queue, target, isDryRun ? cursor.admitted : NOTHING_ADMITTED);
+  const admission = isDryRun
+    ? new Admission(queue, target, cursor.admitted, cursor.ledger.growth.get(target.number))
+    : new Admission(queue, target);
   const forecaster = new Forecaster(call, request, {
     scope,
     source: topic,
     holder,
     messages,
     admission,
+    ledger: cursor.ledger,
   });
   // The last job of the page must have time left for its own cascade.
   const endsMs = performance.now() + Math.min(request.countMs / 2, limits.scanMsMax);
@@ -61,7 +64,9 @@ export function* planCommand(
   const forecast = yield* forecaster.finish();
   if (holder !== topic && !stillExists(queue, holder))
     return yield* planCommand(call, request, topic, cursor);
-  const reached = { ...cursor, admitted: isDryRun ? admission.admitted : NOTHING_ADMITTED };
+  const reached = isDryRun
+    ? { ...cursor, admitted: admission.admitted, ledger: forecast.ledger }
+    : { ...cursor, admitted: NOTHING_ADMITTED };
   const next =
     selection.next === undefined
       ? nextHolderCursor(call, body, topic, reached)
@@ -86,13 +91,15 @@ export function* planCommand(
 const PACED_STEP_MAX = 100;
 
 /** Returns the maximum number of messages in a step. */
-function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest): number {
+function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest, target: TopicView): number {
   const { action, filter, limit = MESSAGES_PER_COMMAND_MAX } = body;
   // The pages decide whether a parent takes its child along, so a dry run has the same ones.
   if (action === 'accept') return Math.min(limit, ACCEPTED_JOBS_MAX);
   const isPaced =
     action === 'run-now' || (action === 'redrive' && (coversAllTopics || filter !== undefined));
-  return isPaced && !isDryRun ? Math.min(limit, PACED_STEP_MAX) : limit;
+  // The pages also decide which messages get the room in a topic.
+  const hasRealPages = !isDryRun || (action === 'redrive' && canFillUp(target));
+  return isPaced && hasRealPages ? Math.min(limit, PACED_STEP_MAX) : limit;
 }
 
 function* select(
@@ -119,7 +126,7 @@ function* select(
     after,
     through,
     only,
-    limit: stepLimit(request),
+    limit: stepLimit(request, queue.topic(body.to ?? topic.name) ?? topic),
     budget,
   };
   // A cursor in a topic that is no longer a dead-letter topic of this one selects nothing.
