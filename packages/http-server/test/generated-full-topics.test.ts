@@ -38,7 +38,7 @@ async function checkRedrive(t: JobCalls, operation: Operation = {}): Promise<Bul
     const now = after.get(body);
     return now?.topic !== topic || now.sequence !== sequence;
   });
-  const followers = (result.cascade ?? []).reduce((sum, { redriven = 0 }) => sum + redriven, 0);
+  const followers = (result.cascade ?? []).reduce((sum, { redriven }) => sum + redriven, 0);
   expect(preview).toEqual(result);
   expect(result.changed + followers).toBe(moved.length);
   return result;
