@@ -1,5 +1,6 @@
 // Runs the AWS SDK's commands on one bucket, and turns their errors into `LocationError`s.
 import { addAbortListener } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { S3Client } from '@aws-sdk/client-s3';
 import type { HttpResponse } from '@smithy/core/protocols';
 import { isThrottlingError, isTransientError } from '@smithy/core/retry';
@@ -12,6 +13,15 @@ const DETAIL_LENGTH_MAX = 300;
 
 const NO_CREDENTIALS =
   'Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile or the role';
+
+const NO_ROLE =
+  'The instance role is missing or did not respond. Without a role, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile';
+
+/** The first delay before the instance role is asked again, which then doubles. */
+const ROLE_DELAY_MS = 250;
+
+/** The share of the stall timeout in which the instance role is asked again, which is 7.5 seconds by default. */
+const ROLE_RETRY_SHARE = 0.25;
 
 /** The SDK copies the elements of the store's error document to its error. */
 interface SdkError extends Error {
@@ -90,17 +100,31 @@ export class S3Bucket {
       listener = addAbortListener(signal, () => reject(new Error('the request was aborted')));
     });
     try {
-      const found = await Promise.race([this.#client.config.credentials(), interrupted]);
+      const found = await Promise.race([this.#loadCredentials(signal), interrupted]);
       this.#secrets = [found.sessionToken, found.secretAccessKey, found.accessKeyId];
     } catch (error) {
       const reason = (error as Error).message.replace(/\.$/, '');
-      const detail = `no credentials are available (${reason}). ${NO_CREDENTIALS}`;
-      // The SDK hides why the endpoint of a container role has failed, so it may be an outage.
-      const isTransient = canPass(error as Error) || hasContainerRole();
+      const isRoleLate = mayBeLateInstanceRole(error as Error);
+      const detail = `no credentials are available (${reason}). ${isRoleLate ? NO_ROLE : NO_CREDENTIALS}`;
+      // The SDK hides why the endpoint of a role has failed, so it may be an outage.
+      const isTransient = canPass(error as Error) || hasContainerRole() || isRoleLate;
       throw this.createError(purpose, detail, { isTransient });
     } finally {
       clearTimeout(timer);
       listener?.[Symbol.dispose]();
+    }
+  }
+
+  /** Asks a late instance role again. The SDK's own retries have no delay, and omit the request for a session token. */
+  async #loadCredentials(signal: AbortSignal): ReturnType<S3Client['config']['credentials']> {
+    const giveUpAtMs = performance.now() + ROLE_RETRY_SHARE * this.stallMs;
+    for (let delayMs = ROLE_DELAY_MS; ; delayMs *= 2) {
+      try {
+        return await this.#client.config.credentials();
+      } catch (error) {
+        if (!mayBeLateInstanceRole(error as Error) || performance.now() >= giveUpAtMs) throw error;
+      }
+      await sleep(delayMs, undefined, { signal });
     }
   }
 }
@@ -116,3 +140,13 @@ function canPass(error: SdkError): boolean {
 
 const hasContainerRole = (): boolean =>
   ['FULL', 'RELATIVE'].some((kind) => process.env[`AWS_CONTAINER_CREDENTIALS_${kind}_URI`]);
+
+/**
+ * Returns whether the metadata service may have caused an error. That service is the SDK's last source of credentials,
+ * and the SDK reports all of its failures with one general error, except for a response that is not JSON.
+ */
+function mayBeLateInstanceRole({ name, message }: Error): boolean {
+  const isEnabled = (process.env['AWS_EC2_METADATA_DISABLED'] || 'false') === 'false';
+  const isLastSource = name === 'SyntaxError' || message.includes('from any providers');
+  return isEnabled && !hasContainerRole() && isLastSource;
+}

@@ -6,6 +6,7 @@ import {
   NODE_REGION_CONFIG_OPTIONS,
   loadConfig,
 } from '@smithy/core/config';
+import { HttpRequest } from '@smithy/core/protocols';
 import { LocationError } from './location.ts';
 import { S3Transport, type TransportOptions } from './s3-transport.ts';
 
@@ -20,6 +21,9 @@ export interface S3Options extends TransportOptions {
 }
 
 type ReadVariable = (name: string) => string | undefined;
+
+/** The SDK's default is one second, which the metadata service can exceed while a machine boots. */
+const ROLE_TIMEOUT_MS = 5000;
 
 const ignore = (): void => undefined;
 
@@ -45,7 +49,19 @@ export function createClient(options: S3Options): S3Client {
     logger,
   });
   preferPathStyle(client, read('AWS_S3_FORCE_PATH_STYLE')?.toLowerCase());
+  omitOperationName(client);
   return client;
+}
+
+/** Removes the SDK's query parameter `x-id` before signing. It is not part of the S3 API, and some stores refuse it. */
+function omitOperationName(client: S3Client): void {
+  client.middlewareStack.add(
+    (next) => (args) => {
+      if (HttpRequest.isInstance(args.request)) delete args.request.query['x-id'];
+      return next(args);
+    },
+    { step: 'build' },
+  );
 }
 
 /**
@@ -69,7 +85,7 @@ function chooseCredentials(read: ReadVariable): NonNullable<S3ClientConfig['cred
   const secretAccessKey = read('AWS_SECRET_ACCESS_KEY');
   // The SDK would otherwise read the profiles once per process, and miss a rotated key.
   if (accessKeyId === undefined && secretAccessKey === undefined)
-    return defaultProvider({ ignoreCache: true, logger });
+    return defaultProvider({ ignoreCache: true, timeout: ROLE_TIMEOUT_MS, logger });
   if (accessKeyId === undefined || secretAccessKey === undefined)
     throw new LocationError('Set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither.');
   const sessionToken = read('AWS_SESSION_TOKEN');

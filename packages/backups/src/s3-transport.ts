@@ -78,6 +78,10 @@ export class S3Transport extends NodeHttpHandler {
   }
 }
 
+/** Every other GET, such as a listing, names its operation in the query. */
+const isDownload = ({ method, query }: HttpRequest): boolean =>
+  method === 'GET' && Object.keys(query).length === 0;
+
 /** One request and its response, which fail if the store makes no progress. */
 class Exchange {
   readonly #request: HttpRequest;
@@ -108,7 +112,7 @@ class Exchange {
     });
     const chunks = this.#read(response.body as Readable);
     this.#isRefused = response.statusCode >= 300;
-    if (!this.#isRefused && this.#request.query['x-id'] === 'GetObject') {
+    if (!this.#isRefused && isDownload(this.#request)) {
       const body = new Readable({
         highWaterMark: 0,
         read: () =>

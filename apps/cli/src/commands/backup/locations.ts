@@ -162,7 +162,7 @@ function explainS3Error({ stop }: Io, error: unknown): unknown {
     return new Failure(error.message, hint);
   }
   const hint = error.isTransient
-    ? 'Check that the store at AWS_ENDPOINT_URL is reachable, and run the command again.'
+    ? 'Check that the store at AWS_ENDPOINT_URL is reachable and that credentials are available, and run the command again.'
     : 'Check the URL, the AWS_* environment variables and the permissions of the key or role.';
   return new Failure(error.message, hint);
 }
