@@ -106,6 +106,25 @@ describe.each([VERSION_MIN, VERSION_MAX])('a retry with an age at version %i', (
     expect((await t.post('purge', {}, retry(40_000))).status).toBe(200);
   });
 
+  it.each([
+    'backup/resume',
+    'topics/orders/pause',
+    'topics/orders/resume',
+    'schedules/nightly/pause',
+    'schedules/nightly/resume',
+  ])('to %s runs right after a recovery, unless it is older', async (path) => {
+    await using t = await start(version);
+    const { node } = t;
+    await node.call('PUT', '/v1/schedules/nightly', { topic: 'orders', cron: '@daily' });
+    await node.group.run({ kind: 'skip-ids', skip: planIdSkip(node.group.nowMs, 0) });
+    node.group.nowMs += 3000;
+    const send = (ageMs: number) => node.call('POST', `/v1/${path}`, undefined, retry(ageMs));
+    expect(await refusal(send(3100))).toEqual(FORGOTTEN);
+    expect((await send(100)).status).toBe(200);
+    // A retry that can delete jobs keeps its margin.
+    expect(await refusal(t.post('purge', {}, retry(100, 'other')))).toEqual(FORGOTTEN);
+  });
+
   it('is refused if the response of a request without a command was dropped', async () => {
     await using t = await start(version);
     const limits = { ...INITIAL_BUDGET, resultBytes: 0 };

@@ -1,6 +1,6 @@
 // Refuses a retry whose first attempt the cluster may have forgotten, because its handler would run
 // it as a new request. See `docs/decisions/0054-one-rule-for-repeats.md`.
-import { headers } from '@rrmq/contract';
+import { type V1EndpointName, headers } from '@rrmq/contract';
 import { ErrorReply } from '../replies/reply.ts';
 import type { Call, MaybeReply } from './call.ts';
 import { readParameter } from './parameters.ts';
@@ -11,6 +11,18 @@ const PRODUCER_ID = headers.producerId.toLowerCase();
 
 /** Allows for the retry's time on the network, and for log time that runs slightly fast. */
 const SLACK_MS = 5000;
+
+/**
+ * The calls that only set or end a pause. Scripts send them right after a restore, where the margin would refuse their
+ * retries. They need no margin there, because a delayed retry does no more than a delayed first attempt would.
+ */
+const PAUSE_CALLS: ReadonlySet<string> = new Set<V1EndpointName>([
+  'pauseTopic',
+  'resumeTopic',
+  'pauseSchedule',
+  'resumeSchedule',
+  'resumeRestored',
+]);
 
 export const FORGOTTEN = new ErrorReply(
   'request-forgotten',
@@ -42,10 +54,12 @@ export function unlessForgotten(
         retryOrFail(call, reason, () => confirm(call, check));
         return undefined;
       }
+      const sentAt = now - (performance.now() - sentMs);
       const isForgotten = node.queue.mayHaveForgotten({
         key: toStoredKey(call, key),
         isTraffic: isPublishing(call),
-        sentAt: now - (performance.now() - sentMs),
+        sentAt,
+        ...(PAUSE_CALLS.has(call.route.name) && { statedAt: sentAt + marginMs }),
         now,
         appliedBy: now + marginMs,
       });

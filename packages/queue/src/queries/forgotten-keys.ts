@@ -38,7 +38,8 @@ export class ForgottenKeys {
   }
 
   /** See `QueueView.mayHaveForgotten`. */
-  mayInclude(state: QueueState, { key, isTraffic, sentAt, now, appliedBy }: Retry): boolean {
+  mayInclude(state: QueueState, retry: Retry): boolean {
+    const { key, isTraffic, sentAt, statedAt = sentAt, now, appliedBy } = retry;
     const { requests } = state;
     const record = requests.get(key, state.at);
     if (record !== undefined) {
@@ -50,12 +51,11 @@ export class ForgottenKeys {
     const forgottenThrough = Math.max(
       now - REQUEST_MS,
       this.#jumpedAt,
-      findRecovery(state, now),
       // The main pool also holds the keys of publishes from before `trafficKeys`.
       requests.main.evictedThrough,
       isTraffic ? requests.traffic.evictedThrough : -Infinity,
     );
-    return sentAt <= forgottenThrough;
+    return sentAt <= forgottenThrough || statedAt <= findRecovery(state, now);
   }
 }
 
