@@ -383,3 +383,13 @@ describe('a command', () => {
     await until('everything is gone', isClean);
   });
 });
+
+describe('rrmq backup missing', () => {
+  it('does not take the overdue run of a schedule for a lost job', async () => {
+    const countRuns = async () => (await production.client.schedules.get('tick')).counts.published;
+    const before = await countRuns();
+    await until('the saved schedule is overdue', async () => (await countRuns()) > before);
+    await using cli = start(['missing', 'ticks', backup]);
+    expect([(await cli.exited).code, cli.stdout]).toEqual([0, '']);
+  });
+});

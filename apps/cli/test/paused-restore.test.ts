@@ -47,7 +47,7 @@ describe('rrmq backup restore', () => {
         /Paused 101 schedules and receiving from 1 topic.*rrmq backup resume/,
       ),
     });
-    await schedules.put('s1', { topic: 't', at: new Date(1000), message });
+    await schedules.put('s1', { topic: 't', at: new Date(1000), catchUp: false, message });
     expect(await schedules.get('s1')).toMatchObject({ paused: true, pausedByRestore: true });
     expect((await topics.get('t')).paused).toEqual({
       publishing: false,

@@ -75,7 +75,7 @@ it('asks on a terminal before a pause replaces the pause of a restore', async ()
     });
   const unasked = { code: 0, err: '' };
 
-  const question = expect.stringContaining('send lost signals first');
+  const question = expect.stringContaining('leaves the topic paused');
   for (const flags of [[], ['--both'], ['--only', 'receiving']])
     expect(await pause('n', 'orders', ...flags)).toMatchObject({ code: 1, err: question });
   expect(await pause('n', 'orders', '--only', 'publishing')).toMatchObject(unasked);

@@ -88,8 +88,11 @@ describe('a paused restore', () => {
       { summary: expect.stringMatching(/sleeping jobs of 1 topic\.$/) },
     ]);
     expect(await t.state(JOB)).toBe('waiting');
-    // The advice warns of this effect.
     await changeTopics(t, 'pause', ['orders']);
+    await t.advance(1000);
+    expect(await t.state(JOB)).toBe('waiting');
+    expect(await t.get('topics/orders')).toMatchObject({ paused: { holdsTimers: true } });
+    await changeTopics(t, 'resume', ['orders']);
     await t.advance(1000);
     expect(await t.state(JOB)).toBe('ready');
   });

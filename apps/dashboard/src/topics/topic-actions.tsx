@@ -93,10 +93,12 @@ function PauseDialog({ topic, onClose }: Props) {
         Pause receiving (consumers can still settle leased jobs)
       </label>
       {(paused.publishing || paused.receiving) && <p class="muted">Clear a box to resume.</p>}
-      {paused.byRestore && (
+      {(paused.byRestore || paused.holdsTimers) && (
         <p class="banner warn">
-          A restore paused this topic. Either choice replaces that pause and ends overdue sleeps and
-          signal timeouts, so send lost signals first. The topic's schedules stay paused.
+          After a restore, resuming receiving ends overdue sleeps and signal timeouts, so send lost
+          signals first.
+          {paused.byRestore &&
+            " Either choice replaces the pause of the restore. The topic's schedules stay paused."}
         </p>
       )}
     </Dialog>

@@ -218,6 +218,10 @@ export const pausedSchema = object({
     anyBoolean.exactOptional(),
     'Present and `true` while receiving is paused by a restore.',
   ],
+  holdsTimers: [
+    anyBoolean.exactOptional(),
+    'Present and `true` if receiving is paused explicitly, and has not been resumed since a restore. As with `byRestore`, the sleeps and signal timeouts of durable jobs do not end.',
+  ],
   keyCount: [integer.exactOptional(), 'Number of paused keys. Omitted if there are none.'],
   keys: [
     z

@@ -51,7 +51,7 @@ const resumedSchema = object({
   schedules: [integer, 'Number of schedules that this request resumed.'],
   skipped: [
     z.array(anyString),
-    'Names of the one-time schedules among them whose time has passed. They run only if you run them manually.',
+    'Names of the one-time schedules among them whose overdue run this request did not publish, for example because of `catchUp: false`. They run only if you run them manually.',
   ],
 });
 
@@ -134,7 +134,7 @@ export const v1Endpoints = {
     title: 'Resume after a paused restore',
     summary: 'Resumes the topics and schedules that a restore has paused.',
     notes:
-      'Topics and schedules stay paused if they were already paused in the backup, or if you have paused them explicitly since the restore. Schedule runs that fell due before this request are skipped. If the request fails, part of the work may be done, and you can safely repeat the request.',
+      'Topics and schedules stay paused if they were already paused in the backup, or if you have paused them explicitly since the restore. A schedule that fell due during the pause makes one catch-up run, or counts a missed run with `catchUp: false`. If the request fails, part of the work may be done, and you can safely repeat the request.',
     access: 'admin',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],

@@ -8,7 +8,7 @@ const KIND = { kind: 'restore-unfinished', severity: 'warning' } as const;
 
 /** A notice shows only 300 characters of this. */
 const RESUME_ADVICE =
-  'Review the jobs and tokens, and send lost signals again. Then run "rrmq backup resume". An explicit pause keeps something paused and ends this problem for it. After the review, use "rrmq schedule pause NAME", or "rrmq topic pause TOPIC", which ends overdue sleeps and timeouts.';
+  'Review the jobs and tokens, and send lost signals again. Then run "rrmq backup resume". An explicit pause, with "rrmq schedule pause NAME" or "rrmq topic pause TOPIC", keeps something paused and ends this problem for it.';
 
 /** Returns whether a restore is still loading its backup, or anything that it paused is still paused. */
 export const isRestoreUnfinished = (node: ServingNode): boolean =>

@@ -105,10 +105,14 @@ export function firstTime(
   return nextTime(timing, Math.max(now, doneThrough));
 }
 
-/** Returns the first run time after `now` that a schedule would have if it had never been paused. */
+/**
+ * Returns the first run time after `now` that a schedule would have if it had never been paused. The pause of a restore
+ * is an outage instead, so it keeps an overdue run that `catchUp` asks for.
+ */
 export function resumeTime(schedule: Schedule, now: number): number | undefined {
   const { timing, nextAt, doneThrough, createdAt } = schedule;
-  if (nextAt !== undefined && nextAt > now) return nextAt;
+  const keepsOverdueRun = schedule.pausedByRestore === true && schedule.catchUp;
+  if (nextAt !== undefined && (nextAt > now || keepsOverdueRun)) return nextAt;
   // Without `pausedScheduleTimes`, pausing discards `nextAt`. The last run is then the best known start of an interval.
   return nextTime(timing, Math.max(now, doneThrough), nextAt ?? (doneThrough || createdAt));
 }

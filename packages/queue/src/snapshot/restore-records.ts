@@ -1,5 +1,6 @@
 import { type Feature, UNRECORDED_VERSION_MAX, has, newerFeature } from '@rrmq/contract/features';
 import type { Sliced } from '../lifecycle/slices.ts';
+import { canHoldTimers } from '../lifecycle/steps/step-timers.ts';
 import { LEASE_MS_MAX, MESSAGES_PER_COMMAND_MAX, PRODUCERS_MAX } from '../limits.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { incomingOf } from '../message/incoming-message.ts';
@@ -265,11 +266,15 @@ class RecordRestorer {
     this.#state.dirty.touched(topic);
   }
 
-  #pausedOf({ paused }: TopicRecord): TopicRecord['paused'] {
+  #pausedOf(record: TopicRecord): TopicRecord['paused'] {
+    const { paused } = record;
     const { publishing, receiving } = paused;
     // Older releases ignore the stored bit of `byRestore`.
     if (!has(this.#state, 'pausedRestores')) return { publishing, receiving };
-    return this.#isPaused && !receiving ? { publishing, receiving: true, byRestore: true } : paused;
+    if (!this.#isPaused || paused.byRestore) return paused;
+    if (!receiving) return { publishing, receiving: true, byRestore: true };
+    // A topic that was already paused can have lost signals too.
+    return canHoldTimers(this.#state, record) ? { ...paused, holdsTimers: true } : paused;
   }
 
   #schedule({ schedule, message }: ScheduleRow): void {

@@ -46,7 +46,7 @@ import { readDeadLetter } from '../state/messages/dead-letter-table.ts';
 import type { FlowRecord, StoreRecord } from '../state/persistence/records.ts';
 import type { Rows } from '../state/persistence/rows.ts';
 import { readDelayedRow } from '../state/timers.ts';
-import type { TopicRecord } from '../state/topics/topic-record.ts';
+import { type TopicRecord, areTimersHeld } from '../state/topics/topic-record.ts';
 import { RowKind, slotPrefix, u64Text } from '../store/keys.ts';
 import { ensure } from '../store/store-map.ts';
 import { countChild, countForwardLinks, isChildValid, weighCounters } from './child-rules.ts';
@@ -476,7 +476,7 @@ export class JobChecker {
   #checkTimer(flow: number, { status, durable, timer, topicNumber }: StepRow): void {
     if (status !== 'live' || durable?.until === undefined || timer !== undefined) return;
     ensure(this.#context.allowsHeldTimers, `a step of flow ${flow} has no timer`);
-    if (!this.#context.topic(topicNumber)?.paused.byRestore)
+    if (!areTimersHeld(this.#context.topic(topicNumber)))
       this.#expect('tasks that end flow steps', 1);
   }
 

@@ -239,7 +239,7 @@ export const isHeld = (state: ReferenceState, { status, topic }: ModelStep): boo
   has(state, 'heldTimers') &&
   status === 'live' &&
   state.topics.includes(topic) &&
-  topic.paused.byRestore === true;
+  (topic.paused.byRestore ?? topic.paused.holdsTimers) === true;
 
 export const findTask = ({ flowTasks }: ReferenceState, kind: 'timer' | 'wake', step: ModelStep) =>
   flowTasks.find((task) => task.kind === kind && task.step === step);

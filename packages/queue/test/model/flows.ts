@@ -138,7 +138,7 @@ export function endStepsOf(state: ReferenceState, { hasSteps }: ReferenceTopic):
 /** Starts the search for held timers. Call this before the topics are resumed. */
 export function releaseTimers(state: ReferenceState, topics: readonly ReferenceTopic[]): void {
   if (!has(state, 'heldTimers') || state.flows.size + state.flowTasks.length === 0) return;
-  if (topics.some(({ hasSteps, paused }) => hasSteps && paused.byRestore))
+  if (topics.some(({ hasSteps, paused }) => hasSteps && (paused.byRestore ?? paused.holdsTimers)))
     queueTask(state, { at: 0, kind: 'scan', flow: state.flowsCreated, position: 0 });
 }
 

@@ -278,8 +278,7 @@ export class ReferenceModel {
       case 'delete-topic':
         return this.#delete(topic, command);
       case 'pause-topic':
-        if (command.receiving !== undefined) releaseTimers(state, [topic]);
-        return pause(topic, command);
+        return pause(state, topic, command);
       case 'pause-key':
         if (!command.paused) resumeKey(topic, command.key);
         else if (!pauseKey(state, topic, command.key)) return refused('too-many-paused-keys');
@@ -426,9 +425,16 @@ function configure(state: ReferenceState, command: SetBudget | RenewSecret): Que
   return { ok: true, kind: 'changed', created: false };
 }
 
-function pause(topic: ReferenceTopic, { publishing, receiving }: PauseTopic): QueueResult {
+function pause(state: ReferenceState, topic: ReferenceTopic, command: PauseTopic): QueueResult {
+  const { publishing, receiving } = command;
   if (publishing !== undefined) topic.paused = { ...topic.paused, publishing };
-  if (receiving !== undefined) topic.paused = { publishing: topic.paused.publishing, receiving };
+  if (receiving === true && topic.hasSteps && has(state, 'lastingTimerHolds')) {
+    const { byRestore, ...paused } = topic.paused;
+    topic.paused = { ...paused, receiving, ...(byRestore && { holdsTimers: true }) };
+  } else if (receiving !== undefined) {
+    releaseTimers(state, [topic]);
+    topic.paused = { publishing: topic.paused.publishing, receiving };
+  }
   return { ok: true, kind: 'topic-paused', topicNumber: topic.number };
 }
 

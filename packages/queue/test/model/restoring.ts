@@ -36,7 +36,10 @@ export function skipIds(state: ReferenceState, { skip: { floor, gap } }: SkipIds
   return { ok: true, kind: 'changed', created: false };
 }
 
-function pauseAll({ topics, schedules }: ReferenceState): void {
+function pauseAll({ topics, schedules, version }: ReferenceState): void {
+  for (const topic of has(version, 'lastingTimerHolds') ? topics : [])
+    if (topic.hasSteps && topic.paused.receiving && !topic.paused.byRestore)
+      topic.paused = { ...topic.paused, holdsTimers: true };
   for (const topic of topics.filter(({ paused }) => !paused.receiving))
     topic.paused = { ...topic.paused, receiving: true, byRestore: true };
   for (const known of [...schedules.values()].filter(({ schedule }) => !schedule.paused))

@@ -138,7 +138,8 @@ function* inDurableJob(
     if (
       state === 'waiting' &&
       (durable?.until ?? Infinity) <= machine.time &&
-      !machine.topic(topic)?.paused.byRestore
+      !machine.topic(topic)?.paused.byRestore &&
+      !machine.topic(topic)?.paused.holdsTimers
     )
       yield `"${name}" of flow ${flow} has missed its time`;
 }

@@ -30,8 +30,9 @@ export function addPause(topic: RrmqCommand): void {
 By default, workers get no jobs, while producers and schedules keep adding them.
 If publishing is paused, the topic refuses new jobs, including scheduled runs.
 
-A pause of receiving replaces the pause of a restore, which ends overdue sleeps
-and signal timeouts. On a terminal, the command asks for confirmation first.
+A pause of receiving replaces the pause of a restore, so \`rrmq backup resume\`
+no longer resumes the topic. On a terminal, the command asks for confirmation
+first. Sleeps and signal timeouts stay held until you resume the topic.
 
 Examples:
   $ rrmq topic pause orders
@@ -47,7 +48,7 @@ async function pause(session: Session, name: string, options: Options): Promise<
   const confirm = pausesReceiving ? confirmOnTerminal(session, options) : undefined;
   if (confirm !== undefined && (await client.topics.get(name, call)).paused.byRestore) {
     await confirm(
-      `A restore has already paused topic "${name}". Replacing that pause ends overdue sleeps and signal timeouts, so send lost signals first. Replace it now?`,
+      `A restore has already paused topic "${name}". If you replace that pause, \`rrmq backup resume\` leaves the topic paused. Replace it now?`,
     );
   }
   await showPaused(output, await client.topics.pause(name, { ...call, ...selection }));
@@ -91,6 +92,11 @@ export function pausedText(paused: Paused, note = ''): string | undefined {
   const { keyCount } = paused;
   const keys = keyCount === undefined ? [] : [`${keyCount} key${keyCount === 1 ? '' : 's'}`];
   return [...sides.map((side) => side + note), ...keys].join(', ') || undefined;
+}
+
+export function describeRestorePause({ byRestore, holdsTimers }: Paused): string {
+  if (byRestore) return ' (by a restore)';
+  return holdsTimers ? ' (timers held since a restore)' : '';
 }
 
 /** JSON output lists all keys. */

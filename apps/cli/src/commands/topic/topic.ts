@@ -16,7 +16,13 @@ import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './s
 import { addDelete } from './topic-delete.ts';
 import { buildLimitPatch, collectKeys } from './topic-limits.ts';
 import { LOSSES_QUESTION, findLosses } from './topic-losses.ts';
-import { addPause, addResume, pausedKeyFacts, pausedText } from './topic-pause.ts';
+import {
+  addPause,
+  addResume,
+  describeRestorePause,
+  pausedKeyFacts,
+  pausedText,
+} from './topic-pause.ts';
 import {
   type SettingOptions,
   addSettingOptions,
@@ -215,7 +221,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['jobs replaced', stats.replaced?.toString()],
     ['dead letters removed', stats.deadRemoved?.toString()],
     ['dead letters not copied', stats.deadCopiesLost?.toString()],
-    ['paused', pausedText(paused, paused.byRestore ? ' (by a restore)' : '') ?? 'no'],
+    ['paused', pausedText(paused, describeRestorePause(paused)) ?? 'no'],
     ...pausedKeyFacts(paused),
     ['purge', purging],
     [

@@ -268,12 +268,15 @@ const TOPIC = struct<Omit<TopicRecord, 'slot' | keyof OptionalFields>>({
   version: U64,
   settings: SETTINGS,
   paused: {
-    write: (to, { publishing, receiving, byRestore }) =>
-      to.u8((publishing ? 1 : 0) | (receiving ? 2 : 0) | (byRestore ? 4 : 0)),
+    write: (to, { publishing, receiving, byRestore, holdsTimers }) =>
+      to.u8(
+        (publishing ? 1 : 0) | (receiving ? 2 : 0) | (byRestore ? 4 : 0) | (holdsTimers ? 8 : 0),
+      ),
     read(from) {
       const bits = from.u8();
       const paused = { publishing: (bits & 1) !== 0, receiving: (bits & 2) !== 0 };
-      return (bits & 6) === 6 ? { ...paused, byRestore: true } : paused;
+      if ((bits & 6) === 6) return { ...paused, byRestore: true };
+      return (bits & 10) === 10 ? { ...paused, holdsTimers: true } : paused;
     },
   },
   lastSequence: U64,
@@ -409,11 +412,16 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);
 
+/** Returns whether a restore keeps the sleeps and signal timeouts of a topic's jobs from ending. */
+export const areTimersHeld = (topic: Pick<TopicRecord, 'paused'> | undefined): boolean =>
+  topic?.paused.byRestore === true || topic?.paused.holdsTimers === true;
+
 /** Returns the newest feature that a node needs to decode a topic record. */
 export const topicRecordFeature = (topic: TopicRecord): Feature =>
   PARTS.filter((part) => hasPart<OptionalFields>(topic, part))
     .map(({ feature }) => feature)
     .concat(topic.subscribers.map(subscriptionFeature))
+    .concat(topic.paused.holdsTimers ? ['lastingTimerHolds'] : [])
     .reduce(newerFeature, settingsFeature(topic.settings));
 
 const VERSION = 2;

@@ -80,4 +80,32 @@ export const RESTORE_SCRIPTS: readonly RuleScript[] = [
       t.run({ kind: 'resume-restored', topics: ['t'], schedules: [] });
     },
   },
+  {
+    name: 'a timeout during an explicit pause after a restore',
+    version: 27,
+    async play(t) {
+      const source = await LogScript.start(27);
+      source.create('t');
+      source.publish('job');
+      source.receive();
+      source.record('job', [APPROVAL], SUSPEND);
+      await t.restoreFrom(source, true);
+      t.run({ kind: 'pause-topic', topic: 't', receiving: true });
+      t.pass(10_000).advance();
+    },
+  },
+  {
+    name: 'a run of a schedule that a restore has paused',
+    version: 27,
+    async play(t) {
+      const source = await LogScript.start(27);
+      source.create('t');
+      const message = { contentType: '', body: 'tick' };
+      const definition = { topic: 't', timing: { at: 1000 }, catchUp: true, message };
+      source.run({ kind: 'put-schedule', name: 's', ...definition, nextAt: 1000 });
+      await t.restoreFrom(source, true);
+      const due = [{ name: 's', version: 1, dueAt: 1000, isMissed: false, nextAt: undefined }];
+      t.run({ kind: 'advance-schedules', due });
+    },
+  },
 ];
