@@ -254,15 +254,22 @@ export const someDurableHistories = fc.oneof(
   withSmallBudget(someDurableSteps),
 );
 
-/** Makes histories regularly resume the topics that a restore has paused, or pause one explicitly. */
+/** Makes histories regularly resume the topics that a restore has paused, sometimes after an explicit pause. */
 export const withResumes = (histories: fc.Arbitrary<Step[]>): fc.Arbitrary<Step[]> =>
   fc.tuple(histories, fc.integer({ min: 2, max: 9 })).map(([steps, every]) =>
     steps.flatMap((step, at): Step[] => {
       const act: Act =
         at % 3 === 0
-          ? run({ kind: 'pause-topic', topic: 't', receiving: at % 4 === 1 })
+          ? run({ kind: 'pause-topic', topic: 't', receiving: false })
           : { kind: 'resume-restored', topics: TOPICS, nextAt: undefined };
-      return at % every === 1 ? [step, { wait: 1000, act: ADVANCE }, { wait: 0, act }] : [step];
+      if (at % every !== 1) return [step];
+      const pause = { wait: 0, act: run({ kind: 'pause-topic', topic: 't', receiving: true }) };
+      return [
+        step,
+        ...(at % 6 === 3 ? [pause] : []),
+        { wait: 1000, act: ADVANCE },
+        { wait: 0, act },
+      ];
     }),
   );
 
