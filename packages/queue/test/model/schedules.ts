@@ -102,7 +102,8 @@ export function advanceSchedules(state: ReferenceState, { due }: AdvanceSchedule
     const known = state.schedules.get(name);
     if (known === undefined || dueAt > now || topicsTouched >= MESSAGES_PER_COMMAND_MAX) continue;
     if (known.schedule.version !== version || known.schedule.nextAt !== dueAt) continue;
-    if (known.schedule.paused) continue;
+    const isRestored = known.schedule.pausedByRestore && has(state, 'restoredRuns');
+    if (known.schedule.paused && !isRestored) continue;
     steps += 1;
     change(known, { nextAt });
     const reach = 1 + findReachable(state.subscriptions, known.schedule.topic).size;

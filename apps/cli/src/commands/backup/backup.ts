@@ -88,7 +88,8 @@ function addRestore(backup: RrmqCommand): void {
     .option('--paused', 'Wait for `rrmq backup resume`, as every restore does')
     .details(`
 Jobs that have finished since the backup would run again, so schedules and
-deliveries stay paused until you run \`rrmq backup resume\`.
+deliveries stay paused until you run \`rrmq backup resume\`. An overdue schedule
+publishes its catch-up run into the paused topic, where you can cancel it.
 
 A file is verified before it is uploaded. Standard input is verified by the
 cluster during the upload. The cluster rejects other writes until the restore
@@ -146,8 +147,9 @@ function addResume(backup: RrmqCommand): void {
     .description('Resume the topics and schedules that a restore paused')
     .details(`
 Topics and schedules stay paused if they were already paused in the backup, or
-if you have paused them since the restore. Schedule runs that fell due in the
-meantime are skipped. Running the command again changes nothing.
+if you have paused them since the restore. A schedule that fell due during the
+pause makes one catch-up run, unless its catchUp option is off. Running the
+command again changes nothing.
 
 Examples:
   $ rrmq backup resume`)
