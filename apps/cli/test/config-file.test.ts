@@ -71,7 +71,7 @@ describe('an invalid configuration file', () => {
     [message('body: .inf'), '7:13: The value .inf is ambiguous.'],
     [message('body: #fff'), '7:7: The value is missing.'],
     [message('bodyText: hello'), '7:7: bodyText is not valid JSON.'],
-    [message('key: k'), '6:5: A message needs exactly one of body, bodyText and bodyBase64.'],
+    [message('contentType: text/plain'), '6:5: body is always application/json.'],
     [`${message('body: 1')}    cron: '@daily'`, '8:5: The schedule must have exactly one of cron'],
   ])('is rejected with its position (%#)', (text, expected) => {
     expect(() => read(text)).toThrow(expected);

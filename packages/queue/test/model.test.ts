@@ -11,7 +11,7 @@ import { someAnsweredFailures } from './support/some-answered-failures.ts';
 import { someChildDigests } from './support/some-child-digests.ts';
 import { someClosedWaits } from './support/some-closed-waits.ts';
 import { someLongHistories } from './support/some-completions.ts';
-import { someConditionalSteps } from './support/some-conditions.ts';
+import { someConditionalSteps, someManagedDefinitions } from './support/some-conditions.ts';
 import {
   someConversationHistories,
   someHeldKeyHistories,
@@ -292,6 +292,7 @@ describe('the machine', () => {
     const histories = someLife(
       fc.oneof(
         someConditionalSteps,
+        someManagedDefinitions,
         someResumedSteps,
         withResumes(someRetriedHistories),
         withResumes(someConversationHistories),

@@ -161,7 +161,7 @@ function Row({
   );
 }
 
-/** Throws if the subscription already exists, because PUT would silently replace the existing subscription. */
+/** Throws if the subscription already exists, because PUT would silently change the existing subscription. */
 function SubscribeDialog(props: DialogProps & { topic: string; existing?: SubscriptionBody }) {
   const { topic } = props;
   const [existing] = useState(props.existing);

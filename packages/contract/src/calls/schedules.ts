@@ -80,6 +80,10 @@ const putScheduleBodySchema = strictObject({
     oneOf(['allow', 'skip']).exactOptional(),
     'With `skip`, a run is skipped while any job that the schedule has caused is unfinished. Manual runs are never skipped. Default: `allow`.',
   ],
+  managed: [
+    z.boolean('must be true or false').exactOptional(),
+    'Whether a configuration file manages the schedule, so that `rrmq apply --prune` may delete it. Default: the current value, or `false` for a new schedule.',
+  ],
 }).superRefine(({ cron, timeZone, everyMs, at }, context) => {
   const add = (field: string, message: string) =>
     context.addIssue({ code: 'custom', path: [field], message });
@@ -138,6 +142,10 @@ const summaryFields = {
   at: timeSchema.exactOptional(),
   catchUp: anyBoolean,
   overlap: [z.enum(['allow', 'skip']).exactOptional(), 'Omitted if it is `allow`.'],
+  managed: [
+    anyBoolean.exactOptional(),
+    'Present and `true` if a configuration file manages the schedule.',
+  ],
   etag: [anyString, 'Identifies the definition, for `If-Match`. Runs and pauses do not change it.'],
   paused: anyBoolean,
   pausedByRestore: [
@@ -246,7 +254,7 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Create or replace a schedule',
     summary: 'Creates or replaces a schedule. A schedule publishes one message each time it runs.',
-    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history and paused state. The next run time is also preserved unless the timing fields change.\n\nIf a schedule with this name publishes to another topic, the request fails with \`schedule-exists\`, unless it has \`If-Match\`. Send \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
+    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history, its paused state and, unless you set it, \`managed\`. The next run time is also preserved unless the timing fields change.\n\nIf a schedule with this name publishes to another topic, the request fails with \`schedule-exists\`, unless it has \`If-Match\`. Send \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'idempotencyKey', 'timeoutMs'],

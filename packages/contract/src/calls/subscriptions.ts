@@ -44,31 +44,35 @@ const matchSchema = partialObject({
   ],
 });
 
-/** `PUT /v1/topics/{topic}/subscriptions/{source}` */
+/** `PUT /v1/topics/{topic}/subscriptions/{source}`. An existing subscription keeps the omitted options, and `null` removes one. */
 const subscribeBodySchema = partialObject({
   filter: [
-    filterSchema,
+    filterSchema.nullable(),
     'Copy only messages that match every listed attribute. Give one value or an array of accepted values, such as `{"country":["de","at"]}`.',
   ],
   whenFull: [
-    whenFull,
+    whenFull.nullable(),
     'What to do if this topic is paused or full, or the message is too large for this topic. `refuse` (the default) fails the publish. `dead-letter` stores the copy as a dead letter in this topic.',
   ],
   match: [
-    matchSchema,
+    matchSchema.nullable(),
     'Copy only messages that also match these patterns. Each field lists values or the operators `prefix`, `suffix`, `equals-ignore-case`, `anything-but`, `numeric` and `exists`.',
   ],
   deadLetterTo: [
-    topicNameSchema,
+    topicNameSchema.nullable(),
     'Topic that takes the copies that this topic cannot accept. Implies `whenFull: dead-letter`, and requires the `publish` scope on that topic.',
   ],
   recordSource: [
-    anyBoolean,
+    anyBoolean.nullable(),
     'If true, each copy describes its original in the typed attribute `rrmq.source`.',
   ],
   keepIfMissing: [
-    anyBoolean,
+    anyBoolean.nullable(),
     'If true, the subscription can exist before this topic is created and after it is deleted.',
+  ],
+  managed: [
+    anyBoolean,
+    'Whether a configuration file manages the subscription, so that `rrmq apply --prune` may delete it. Default: the current value, even with `If-Match`, or `false` for a new subscription.',
   ],
 });
 
@@ -93,6 +97,10 @@ export const subscriptionSchema = object({
   ],
   recordSource: [anyBoolean.exactOptional(), 'Whether each copy describes its original.'],
   keepIfMissing: [anyBoolean.exactOptional(), 'Whether the subscription outlives `topic`.'],
+  managed: [
+    anyBoolean.exactOptional(),
+    'Present and `true` if a configuration file manages the subscription.',
+  ],
   etag: [anyString, 'Identifies the settings of the subscription, for `If-Match`.'],
   copied: [integer, 'Number of messages copied so far, including copies stored as dead letters.'],
 });
@@ -124,7 +132,7 @@ export const subscriptionEndpoints = {
     title: 'Subscribe to a topic',
     summary:
       'Subscribes this topic to `source`. From then on, every message published to `source` is copied into this topic (fan-out).',
-    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the request replaced an existing subscription between the same topics.\n\nSend \`If-Match\` to replace only the subscription that you read, or \`If-None-Match: *\` to only create it.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
+    notes: `A message and its copies are added atomically and are then consumed independently. Returns 201 for a new subscription, or 200 if the two topics already have one.\n\nAn existing subscription keeps the options that the request omits, and \`null\` removes an option. A new \`filter\` or \`match\` replaces both of them, and \`whenFull: refuse\` removes \`deadLetterTo\`.\n\nSend \`If-Match\` to replace all options of the subscription that you read, or \`If-None-Match: *\` to only create it.\n\nA topic can have at most ${SUBSCRIPTIONS_MAX} subscribers and ${SUBSCRIPTIONS_MAX} sources, including indirect subscribers and sources. A client token also needs the \`receive\` scope on the source and, unless the subscription is unchanged, the \`publish\` scope on this topic.`,
     access: 'manage',
     answeredBy: 'leader',
     parameters: ['ifMatch', 'ifNoneMatch', 'idempotencyKey', 'timeoutMs'],

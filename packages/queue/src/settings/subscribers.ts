@@ -40,6 +40,8 @@ export interface SubscriptionOptions {
   readonly recordSource?: true;
   /** If set, the subscription can exist while the subscribing topic does not. */
   readonly keepIfMissing?: true;
+  /** If set, a configuration file manages the subscription. The queue only stores this mark. */
+  readonly managed?: true;
 }
 
 /** A topic that receives copies of a source topic's messages. It is stored in the source's topic record. */
@@ -70,7 +72,8 @@ export const FILTER = where(listOf(u32Within(0, FILTER_VALUES_MAX), CONDITION), 
 
 export const WHEN_FULL = oneOf<WhenFull>(['refuse', 'dead-letter']);
 
-const SWITCH: Layout<true> = { write: () => undefined, read: () => true };
+/** A field that has no bytes, because its flag says everything. */
+export const SWITCH: Layout<true> = { write: () => undefined, read: () => true };
 
 /** Flag 1 belongs to the command or record that contains these fields. */
 export const OPTION_FIELDS = {
@@ -78,13 +81,16 @@ export const OPTION_FIELDS = {
   deadLetterTo: optional(4, TOPIC_NAME),
   recordSource: optional(8, SWITCH),
   keepIfMissing: optional(16, SWITCH),
+  managed: optional(32, SWITCH),
 };
 
 const OPTIONS = struct<SubscriptionOptions>(OPTION_FIELDS);
 
 /** Returns the newest feature that a subscription needs. */
-export const subscriptionFeature = (options: SubscriptionOptions): Feature =>
-  OPTIONS.flagsOf(options) === 0 ? 'subscriptions' : 'subscriptionOptions';
+export function subscriptionFeature(options: SubscriptionOptions): Feature {
+  if (options.managed) return 'managedDefinitions';
+  return OPTIONS.flagsOf(options) === 0 ? 'subscriptions' : 'subscriptionOptions';
+}
 
 type Definition = Omit<Subscriber, 'topic' | 'copied'>;
 

@@ -243,11 +243,19 @@ const DEFINITION = struct({
 
 /** Returns the ETag of a schedule. It covers what `put-schedule` sets, so runs and pauses do not change it. */
 export function scheduleEtag(
-  { topic, timing, catchUp, overlap }: Pick<Schedule, 'topic' | 'timing' | 'catchUp' | 'overlap'>,
+  {
+    topic,
+    timing,
+    catchUp,
+    overlap,
+    managed,
+  }: Pick<Schedule, 'topic' | 'timing' | 'catchUp' | 'overlap' | 'managed'>,
   message: NewMessage | DecodedMessage,
 ): string {
   const definition = { topic, timing, catchUp, overlap, message: message as DecodedMessage };
-  return etagOf(toBytes(DEFINITION, definition));
+  const bytes = toBytes(DEFINITION, definition);
+  // The mark adds a byte only if it is set, because stored commands compare the ETags of other schedules.
+  return etagOf(managed ? Buffer.concat([bytes, Buffer.of(1)]) : bytes);
 }
 
 const RUN = struct<ScheduleRun>({
@@ -271,7 +279,10 @@ export interface ScheduleRow {
   readonly message: DecodedMessage;
 }
 
-type StoredSchedule = Omit<Schedule, 'overlap' | 'reached' | 'paused' | 'pausedByRestore'> & {
+type StoredSchedule = Omit<
+  Schedule,
+  'overlap' | 'managed' | 'reached' | 'paused' | 'pausedByRestore'
+> & {
   readonly paused: boolean | 'by-restore';
 };
 
@@ -301,14 +312,17 @@ export const usesJobs = ({ schedule, message }: ScheduleRow): boolean =>
 const skipsRuns = ({ overlap, counts }: Schedule): boolean =>
   (overlap ?? counts.skipped) !== undefined;
 
-/** Encoded as `| ROW | [u8 skips | u64 skipped runs | [reached topics]] |`. The optional parts are stored only if needed. */
+const RowFlag = { skips: 1, managed: 2 } as const;
+const ROW_FLAGS = where(U8, (flags) => flags <= (RowFlag.skips | RowFlag.managed));
+
+/** Encoded as `| ROW | [u8 flags | u64 skipped runs | [reached topics]] |`. The optional parts are stored only if needed. */
 export const SCHEDULE_ROW: Layout<ScheduleRow> = {
   write(to, row) {
-    const { overlap, counts, pausedByRestore, reached } = row.schedule;
+    const { overlap, managed, counts, pausedByRestore, reached } = row.schedule;
     const paused = pausedByRestore ? 'by-restore' : row.schedule.paused;
     ROW.write(to, { ...row, schedule: { ...row.schedule, paused } });
-    if (skipsRuns(row.schedule) || reached)
-      to.u8(Number(overlap === 'skip')).u64(counts.skipped ?? 0);
+    const flags = (overlap ? RowFlag.skips : 0) | (managed ? RowFlag.managed : 0);
+    if (skipsRuns(row.schedule) || managed || reached) to.u8(flags).u64(counts.skipped ?? 0);
     if (reached) TOPIC_NUMBERS.write(to, reached);
   },
   read(from) {
@@ -318,12 +332,18 @@ export const SCHEDULE_ROW: Layout<ScheduleRow> = {
         ? { ...stored, paused: true, pausedByRestore: true }
         : { ...stored, paused: stored.paused };
     if (from.left === 0) return { schedule, message };
-    const [skips, skipped] = [BOOLEAN.read(from), from.u64()];
+    const [flags, skipped] = [ROW_FLAGS.read(from), from.u64()];
     const reached = from.left > 0 && { reached: TOPIC_NUMBERS.read(from) };
-    if (!skips && skipped === 0 && !reached) from.fail();
+    if (flags === 0 && skipped === 0 && !reached) from.fail();
     const counts = withoutZeroSkipped({ ...schedule.counts, skipped });
     return {
-      schedule: { ...schedule, counts, ...reached, ...(skips && { overlap: 'skip' }) },
+      schedule: {
+        ...schedule,
+        counts,
+        ...reached,
+        ...((flags & RowFlag.skips) !== 0 && { overlap: 'skip' }),
+        ...((flags & RowFlag.managed) !== 0 && { managed: true }),
+      },
       message,
     };
   },

@@ -28,6 +28,8 @@ export interface Schedule {
   readonly catchUp: boolean;
   /** If set, a run is skipped while any job that the schedule has caused is live. */
   readonly overlap?: 'skip';
+  /** If set, a configuration file manages the schedule. The queue only stores this mark. */
+  readonly managed?: true;
   /** The numbers of the other topics that have received such jobs. */
   readonly reached?: readonly number[];
   readonly createdAt: number;

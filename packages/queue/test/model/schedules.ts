@@ -30,7 +30,8 @@ const hasOtherEtag = (known: KnownSchedule | undefined, { expected }: Conditiona
   expected.etag !== (known && scheduleEtag(known.schedule, known.message));
 
 export function putSchedule(state: ReferenceState, command: PutSchedule): QueueResult {
-  const { name, topic, timing, catchUp, overlap, message, nextAt } = command;
+  const { name, topic, timing, catchUp, overlap, managed, message, nextAt } = command;
+  const options = { ...(overlap && { overlap }), ...(managed && { managed }) };
   if (!state.topics.some((each) => each.name === topic)) return refused('unknown-topic');
   const known = state.schedules.get(name);
   if (hasOtherEtag(known, command)) return refused('version-mismatch');
@@ -41,13 +42,13 @@ export function putSchedule(state: ReferenceState, command: PutSchedule): QueueR
     const unused = { version: 1, paused: false, doneThrough: 0, counts, runs: [] };
     const createdAt = state.at - state.aheadMs;
     const schedule = { name, topic, timing, catchUp, nextAt, createdAt, ...unused };
-    state.schedules.set(name, { schedule: { ...schedule, ...(overlap && { overlap }) }, message });
+    state.schedules.set(name, { schedule: { ...schedule, ...options }, message });
     return { ...CHANGED, created: true };
   }
-  const { overlap: _, ...before } = known.schedule;
+  const { overlap: _overlap, managed: _managed, ...before } = known.schedule;
   const isRetimed = !isDeepStrictEqual({ ...timing }, { ...before.timing });
   known.message = message;
-  known.schedule = { ...before, topic, timing, catchUp, ...(overlap && { overlap }) };
+  known.schedule = { ...before, topic, timing, catchUp, ...options };
   const storesTime = !before.paused || has(state, 'pausedScheduleTimes');
   if ((isRetimed || before.nextAt === undefined) && storesTime) change(known, { nextAt });
   if (isRetimed || catchUp !== before.catchUp) change(known, { version: before.version + 1 });

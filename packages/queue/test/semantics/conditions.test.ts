@@ -42,6 +42,7 @@ describeRules('a conditional change', (start) => {
     { timing: { everyMs: 2000 } },
     { catchUp: false },
     { overlap: 'skip' },
+    { managed: true },
     { message: { ...message, body: 'tock' } },
     { message: { ...message, job: { maxFailures: 2 } } },
   ])('fails after the schedule was replaced with %j', async (change) => {

@@ -673,6 +673,25 @@ const version27: Row[] = [
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
 const version28: Row[] = [
   [
+    'put-schedule of a managed schedule',
+    `01 19 0400 01000000 73 01000000 74 01 e803000000000000 01 00000000 ${CONTENT} 0700000000000000`,
+    {
+      kind: 'put-schedule',
+      name: 's',
+      topic: 't',
+      timing: { everyMs: 1000 },
+      catchUp: true,
+      message,
+      nextAt: 7,
+      managed: true,
+    },
+  ],
+  [
+    'subscribe of a managed subscription',
+    '01 17 2000 01000000 74 01000000 73 00000000 00',
+    { kind: 'subscribe', ...subscription, filter: [], whenFull: 'refuse', managed: true },
+  ],
+  [
     'record-steps that closes a calls step',
     `01 29 0000 ${LEASE_HEX} 01000000 20 01000000 61 04 01 00`,
     { kind: 'record-steps', ...LEASE, steps: [{ name: 'a', kind: 'calls', closed: true }] },

@@ -72,3 +72,51 @@ export const someConditionalSteps: fc.Arbitrary<Step[]> = fc
     }),
   )
   .map(([start, steps]) => [...start.slice(0, 20), ...steps]);
+
+const MARKS = [{}, { managed: true }] as const;
+const MARKED_SCHEDULES = MARKS.flatMap((mark) =>
+  SCHEDULES.slice(0, 1).flatMap((each) => [
+    { ...each, ...mark },
+    { ...each, ...mark, overlap: 'skip' as const },
+  ]),
+);
+const MARKED_SUBSCRIPTIONS = MARKS.map((mark) => ({ ...SUBSCRIPTIONS[1], ...mark }));
+
+const someMarkingCommand: fc.Arbitrary<PlainCommand> = fc.oneof(
+  fc
+    .tuple(
+      fc.constantFrom(...MARKED_SCHEDULES),
+      fc.option(someExpected(MARKED_SCHEDULES.map((each) => scheduleEtag(each, each.message)))),
+    )
+    .map(([schedule, expected]): PlainCommand => ({
+      kind: 'put-schedule',
+      name: 's',
+      ...schedule,
+      nextAt: 1_001_000,
+      ...(expected && { expected }),
+    })),
+  fc
+    .tuple(
+      fc.constantFrom(...MARKED_SUBSCRIPTIONS),
+      fc.option(someExpected(MARKED_SUBSCRIPTIONS.map((each) => subscriptionEtag(each)))),
+    )
+    .map(([subscription, expected]): PlainCommand => ({
+      kind: 'subscribe',
+      topic: 'u',
+      source: 't',
+      ...subscription,
+      ...(expected && { expected }),
+    })),
+);
+
+/** Histories in which schedules and subscriptions become managed and unmanaged. */
+export const someManagedDefinitions: fc.Arbitrary<Step[]> = fc
+  .tuple(someConditionalSteps, fc.array(someMarkingCommand, { maxLength: 40, size: 'max' }))
+  .map(([steps, commands]) =>
+    steps.flatMap((step, at): Step[] => [
+      step,
+      ...commands
+        .slice(at, at + 1)
+        .map((command): Step => ({ wait: 0, act: { kind: 'run', command } })),
+    ]),
+  );

@@ -16,17 +16,24 @@ import { type Fields, type Kind, isFields } from './resources.ts';
 export const JSON_TYPE = 'application/json';
 const BINARY_TYPE = 'application/octet-stream';
 
-/** The server's defaults. A setting that is missing here is still exported and applied, even with its default value. */
+/** The defaults of a file, which are the server's except for `managed`. A setting that is missing here is still exported and applied, even with its default value. */
 const DEFAULTS: Readonly<Record<Kind, Fields>> = {
   // The cluster keeps this switch if a file omits it, so a file that turns it on must send it.
   topic: buildSettings((setting) =>
     setting.path === 'keys.holdDuringCalls' ? undefined : setting.default,
   ),
-  subscription: { filter: {}, whenFull: 'refuse', recordSource: false, keepIfMissing: false },
+  subscription: {
+    filter: {},
+    whenFull: 'refuse',
+    recordSource: false,
+    keepIfMissing: false,
+    managed: true,
+  },
   schedule: {
     timeZone: 'UTC',
     catchUp: true,
     overlap: 'allow',
+    managed: true,
     message: { priority: 4, attributes: {}, typedAttributes: {}, backoff: {} },
   },
 };
@@ -66,13 +73,16 @@ export function topicFields(settings: object): Fields {
   return { ...fields, backoff: { initialMs, maxMs, ...(fields['backoff'] as Fields) } };
 }
 
-export function subscriptionFields(subscription: {
-  readonly filter?: Readonly<Record<string, string | readonly string[]>>;
-  readonly deadLetterTo?: string;
+export function subscriptionFields(given: {
+  readonly filter?: Readonly<Record<string, string | readonly string[]>> | null;
+  readonly managed?: boolean;
 }): Fields {
-  const entries = Object.entries(subscription.filter ?? {});
+  const subscription: Fields = Object.fromEntries(
+    Object.entries(given).filter(([, value]) => value !== null),
+  );
+  const entries = Object.entries(given.filter ?? {});
   const filter = Object.fromEntries(entries.map(([name, values]) => [name, [values].flat()]));
-  const implied = subscription.deadLetterTo !== undefined && { whenFull: 'dead-letter' };
+  const implied = subscription['deadLetterTo'] !== undefined && { whenFull: 'dead-letter' };
   const {
     source: _from,
     topic: _to,
@@ -83,7 +93,11 @@ export function subscriptionFields(subscription: {
 
 /** Converts a schedule whose message body is `bytes`. Any body fields in `schedule.message` are ignored. */
 export function scheduleFields(
-  schedule: { readonly at?: string; readonly message?: { readonly contentType?: string } },
+  schedule: {
+    readonly at?: string;
+    readonly managed?: boolean;
+    readonly message?: { readonly contentType?: string };
+  },
   bytes: Buffer,
 ): Fields {
   const { at, message } = schedule;
@@ -132,5 +146,5 @@ export function scheduleToSend(schedule: Fields): NewSchedule {
     typeof bodyBase64 === 'string'
       ? { contentType: BINARY_TYPE, body: Buffer.from(bodyBase64, 'base64') }
       : { contentType: JSON_TYPE, body: Buffer.from(text) };
-  return { ...schedule, message: { ...content, ...fields } } as NewSchedule;
+  return { managed: true, ...schedule, message: { ...content, ...fields } } as NewSchedule;
 }

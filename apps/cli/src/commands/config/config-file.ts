@@ -15,6 +15,12 @@ interface Schema<Output> {
   };
 }
 
+/** Moves a job's name to its attributes. As in the SDK, it replaces an attribute of that name. */
+function withNameAttribute({ name, ...message }: Fields): Fields {
+  if (name === undefined) return message;
+  return { ...message, attributes: { ...(message['attributes'] as Fields | undefined), name } };
+}
+
 /** A configuration file that has passed every check that needs no cluster. */
 export class ConfigFile {
   readonly file: SourceFile;
@@ -51,7 +57,9 @@ export class ConfigFile {
   #addTopic(name: string, entry: Entry): void {
     this.#parse(topicNameSchema, name, entry);
     const settings = this.#parse(v1Endpoints.putTopic.body, plainOf(entry.value) ?? {}, entry);
-    if (settings) this.#add({ kind: 'topic', name, fields: topicFields(settings) }, entry);
+    if (settings === undefined) return;
+    const keepsKeyLimits = settings.keys?.exceptions === undefined;
+    this.#add({ kind: 'topic', name, fields: topicFields(settings), keepsKeyLimits }, entry);
   }
 
   #addSubscription(entry: Entry): void {
@@ -70,7 +78,7 @@ export class ConfigFile {
     // YAML libraries write timestamps with a space instead of the T.
     if (given.at !== undefined) given.at = given.at.replace(/(?<=^[\d-]{10}) /, 'T');
     const message = this.#withEncodedBody(
-      given.message ?? { bodyText: 'null' },
+      withNameAttribute(given.message ?? {}),
       entryOf(entry.value, 'message') ?? entry,
     );
     const body = message && this.#parse(v1Endpoints.putSchedule.body, { ...given, message }, entry);
@@ -79,20 +87,17 @@ export class ConfigFile {
     this.#add({ kind: 'schedule', name, fields }, entry);
   }
 
-  /** Replaces `body` or `bodyText` with `bodyBase64`. */
+  /** Replaces `body` or `bodyText` with `bodyBase64`. A message without a body has the body `null`. */
   #withEncodedBody(message: Fields, entry: Entry): Fields | undefined {
     const reject = (key: string, text: string): undefined =>
       void this.#problems.push({ offset: offsetAt(entry, [key]), text });
     const forms = ['body', 'bodyText', 'bodyBase64'].filter((key) => key in message);
-    if (forms.length !== 1)
-      return reject(
-        forms[1] ?? '',
-        'A message needs exactly one of body, bodyText and bodyBase64.',
-      );
+    if (forms[1] !== undefined)
+      return reject(forms[1], 'A message can have only one of body, bodyText and bodyBase64.');
     if ('bodyBase64' in message) return message;
-    const { body: _, bodyText, contentType = JSON_TYPE, ...fields } = message;
+    const { body: _, bodyText = 'null', contentType = JSON_TYPE, ...fields } = message;
     const body = entryOf(entry.value, 'body');
-    if (body !== undefined && contentType !== JSON_TYPE)
+    if (!('bodyText' in message) && contentType !== JSON_TYPE)
       return reject('body', `body is always ${JSON_TYPE}. For other content, use bodyText.`);
     const text = body === undefined ? String(bodyText) : jsonOf(body.value);
     if (!text.isWellFormed()) return reject('bodyText', 'bodyText must be well-formed Unicode.');

@@ -17,8 +17,9 @@ function addExport(program: RrmqCommand): void {
     .details(`
 The output is a configuration file for \`rrmq apply\`. It omits settings that have
 their default values, one-off schedules that have already run, and the schedules
-of periodic tasks. It contains no jobs, pauses or tokens. To print JSON, pass
--o json.
+of periodic tasks. It contains no jobs, pauses or tokens. Schedules and
+subscriptions that no file manages have "managed: false", so that applying the
+export does not adopt them. To print JSON, pass -o json.
 
 Examples:
   $ rrmq export > rrmq.yaml
@@ -42,18 +43,26 @@ function addApply(program: RrmqCommand): void {
       ).makeOptionMandatory(),
     )
     .option('--dry-run', 'Validate the files and print a diff without changing anything')
-    .option('--prune', 'Delete the topics, subscriptions and schedules that are not in any file')
+    .option(
+      '--prune',
+      'Delete the topics, and the managed schedules and subscriptions, that are not in any file',
+    )
     .option('--yes', 'Skip the confirmation prompt before deleting topics or jobs')
     .details(`
 A file has the format that \`rrmq export\` prints. Settings that it omits return
-to their defaults. Several files form one configuration, in which each resource
-is defined once. Paused topics and schedules stay paused. If any file is
-invalid, nothing is changed.
+to their defaults, except for copyDeadTo, keys.holdDuringCalls and the limits of
+single keys. Several files form one configuration, in which each resource is
+defined once. Paused topics and schedules stay paused. If any file is invalid,
+nothing is changed.
+
+A schedule or a subscription becomes managed when you apply a file that defines
+it without "managed: false". --prune deletes only the managed ones. It lists the
+others on standard error, and keeps the topics that they need.
 
 The command asks for confirmation before it deletes a topic, or changes a
 setting that deletes stored jobs, such as a lower retention. With --prune,
 each YAML file must end with the line "...", which shows that the file is not
-truncated. --prune keeps the schedules and the topics of periodic tasks.
+truncated.
 
 The output has the status, action, kind, name and source of each change. JSON
 output adds the settings "before" and "after". A dry run exits with code 0 even

@@ -20,11 +20,17 @@ const topicName = (description: string): JsonSchema => ({
   minLength: 1,
 });
 
+const MANAGED: JsonSchema = {
+  description:
+    'With `false`, `rrmq apply` stores this entry without adopting it, so `--prune` never deletes it. Default: `true`.',
+  type: 'boolean',
+};
+
 function subscriptionSchema(): JsonSchema {
   const request = component('SubscribeRequest');
   const source = topicName('Topic whose messages are copied.');
   const topic = topicName('Topic that receives the copies.');
-  const properties = { source, topic, ...request.properties };
+  const properties = { source, topic, ...request.properties, managed: MANAGED };
   return { ...request, properties, required: ['source', 'topic'] };
 }
 
@@ -33,7 +39,15 @@ function scheduleSchema(): JsonSchema {
   const { message: given, ...timing } = request.properties ?? {};
   const { body, bodyBase64, contentType, ...fields } = given?.properties ?? {};
   const properties = {
-    body: { ...body, description: 'Message body, which is published as compact JSON.' },
+    name: {
+      description:
+        'Name of the job, which selects its handler. It is stored as the attribute `name`.',
+      type: 'string',
+    },
+    body: {
+      ...body,
+      description: 'Message body, which is published as compact JSON. Default: `null`.',
+    },
     bodyText: {
       description:
         'Exact text of the body. Use instead of `body`. The text must be JSON unless `contentType` is set.',
@@ -47,7 +61,10 @@ function scheduleSchema(): JsonSchema {
     },
     ...fields,
   };
-  return { ...request, properties: { ...timing, message: { ...given, properties } } };
+  return {
+    ...request,
+    properties: { ...timing, managed: MANAGED, message: { ...given, properties } },
+  };
 }
 
 /** The schema of each kind of resource. They are the request bodies of the HTTP API, so they have every setting. */

@@ -7,7 +7,6 @@ import {
   type Kind,
   type Resource,
   type Resources,
-  isDeclarable,
   isFields,
   isSame,
   labelOf,
@@ -39,38 +38,41 @@ export function settingsToSend(before: Resource | undefined, after: Fields): Fie
   return copyDeadTo === undefined ? after : { copyDeadTo, ...after };
 }
 
-/** Lists the differences between a file and a cluster. The order of the file does not affect the result. */
-export function differences(wanted: Resources, current: Resources, prune: boolean): Change[] {
+/**
+ * Lists the changes that make a cluster match a file, and that delete `pruned`. The order of the file does not affect
+ * the result.
+ */
+export function differences(
+  wanted: Resources,
+  current: Resources,
+  pruned: readonly Resource[],
+): Change[] {
   const changes: Change[] = [];
-  // The topics that workers have set up for their hooks and periodic tasks.
-  const spared = new Set(
-    ofKind(current, 'schedule')
-      .filter(({ isPeriodic }) => isPeriodic)
-      .map(({ fields }) => topicLabel(String(fields['topic']))),
-  );
-  for (const [label, { fields: after, ...identity }] of wanted) {
+  for (const [label, { fields: declared, keepsKeyLimits, ...identity }] of wanted) {
     let before = current.get(label);
+    const after = keepsKeyLimits === true ? withKeyLimits(declared, before) : declared;
     const target = before?.info?.settings.copyDeadTo?.topic;
     // A worker with an `onDead` hook sets `copyDeadTo` by itself, so the cluster keeps a value that the file omits.
     if (before !== undefined && target !== undefined && after['copyDeadTo'] === undefined) {
       const { copyDeadTo: _kept, ...fields } = before.fields;
       before = { ...before, fields };
-      spared.add(topicLabel(target));
     }
     if (before?.info !== undefined)
       before = { ...before, fields: withComparableHold(before.fields, after) };
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
-  // A spared topic keeps its settings, so it still needs the topics that get its dead letters.
-  for (const label of spared) {
-    const topic = wanted.has(label) ? undefined : current.get(label);
-    for (const [, target] of topic ? referencesOf(topic) : []) spared.add(topicLabel(target));
-  }
-  for (const [label, before] of prune ? current : []) {
-    if (wanted.has(label) || !isDeclarable(before) || spared.has(label)) continue;
-    changes.push({ ...before, before, after: undefined });
-  }
+  for (const before of pruned) changes.push({ ...before, before, after: undefined });
   return changes.toSorted((a, b) => byCodeUnit(labelOf(a), labelOf(b)));
+}
+
+/** Adds the limits of single keys that a topic has now, which applications and operators set for each tenant. */
+function withKeyLimits(declared: Fields, topic: Resource | undefined): Fields {
+  const exceptions = topic && fieldAt(topic.fields, 'keys.exceptions');
+  if (exceptions === undefined) return declared;
+  return topicFields({
+    ...declared,
+    keys: { ...(declared['keys'] as Fields | undefined), exceptions },
+  });
 }
 
 /**

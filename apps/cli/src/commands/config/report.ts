@@ -1,10 +1,19 @@
 import { describeCascade, sumCascades } from '@rrmq/contract/internal';
+import { tryWrite } from '../../io.ts';
 import { formatContents } from '../../message-content.ts';
 import type { Session } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { type Colors, colorsOf, onOneLine } from '../../terminal/text.ts';
 import { type Action, type Change, actionOf } from './plan.ts';
-import { type Fields, type Kind, isFields, isSame, labelOf } from './resources.ts';
+import {
+  type Fields,
+  type Kind,
+  type Resource,
+  isFields,
+  isManaged,
+  isSame,
+  labelOf,
+} from './resources.ts';
 
 /** What became of a change. With `unknown`, the request may or may not have taken effect. */
 export type Status = 'planned' | 'applied' | 'failed' | 'unknown' | 'skipped';
@@ -45,16 +54,30 @@ export function writeRecords(
 
 /** Describes a change in a few words, such as `delete topic "orders" and its 3 messages`. */
 export function describe(change: Change): string {
-  const { messages, before } = change;
+  const { messages, before, after } = change;
   const loss =
     messages === undefined
       ? ''
       : ` and its ${formatContents(messages, before?.info?.stats.completed)}`;
-  const [from, to] = [before?.fields['topic'], change.after?.['topic']];
+  const [from, to] = [before?.fields['topic'], after?.['topic']];
   if (change.kind === 'schedule' && from !== undefined && to !== undefined && from !== to)
     return `move ${labelOf(change)} from topic ${JSON.stringify(from)} to ${JSON.stringify(to)}`;
   const cascade = describeCascade(change, 'preview').join(' ');
+  if (before && after && !isManaged(before) && isManaged({ fields: after }))
+    return `adopt ${labelOf(change)}`;
   return `${actionOf(change)} ${labelOf(change)}${loss}${cascade && ` (${cascade})`}`;
+}
+
+/** Lists what `--prune` spares. The list goes to standard error, so that an empty output still means no changes. */
+export async function writeLeftAlone(
+  { io }: Session,
+  resources: readonly Resource[],
+): Promise<void> {
+  const lines = resources.map((each) => {
+    const reason = each.kind === 'topic' ? 'is still in use' : 'no file manages';
+    return `${onOneLine(`Left alone: ${labelOf(each)}, which ${reason}.`)}\n`;
+  });
+  if (lines.length > 0) await tryWrite(io.stderr, lines.toSorted().join(''));
 }
 
 /** Writes the changes as a diff. */

@@ -33,6 +33,8 @@ export type Resource = Identity & {
   readonly isFinished?: boolean;
   /** Whether this is the schedule of a periodic task, which its workers store. */
   readonly isPeriodic?: boolean;
+  /** Whether this is a topic whose file omits `keys.exceptions`, so that it keeps the limits of single keys. */
+  readonly keepsKeyLimits?: boolean;
   /** The paths of the fields that the cluster reports and this release does not know. `fields` lacks them. */
   readonly unknownPaths?: readonly string[];
 };
@@ -55,6 +57,10 @@ export function describeUnknown(resource: Resource | undefined): string | undefi
 /** Returns whether a resource belongs in a file. An export omits the others, and `--prune` spares them. */
 export const isDeclarable = ({ isFinished, isPeriodic }: Resource): boolean =>
   isFinished !== true && isPeriodic !== true;
+
+/** Returns whether a file manages a resource. Topics have no such mark, so all of them count as managed. */
+export const isManaged = ({ fields }: Pick<Resource, 'fields'>): boolean =>
+  fields['managed'] !== false;
 
 export const topicLabel = (name: string): string => labelOf({ kind: 'topic', name });
 

@@ -69,6 +69,7 @@ export function showSchedule(output: Output, schedule: ScheduleInfo): Promise<vo
       ['catch up', schedule.catchUp ? 'yes' : 'no'],
       ['overlap', schedule.overlap],
       ['paused', `${paused ? 'yes' : 'no'}${schedule.pausedByRestore ? ' (by a restore)' : ''}`],
+      ['managed', schedule.managed ? 'yes (by rrmq apply)' : undefined],
       ['failing', schedule.failing ? 'yes' : undefined],
       ['created', schedule.createdAt],
       [output.wording({ table: 'body', plain: 'message' }), cellOf(schedule.message.body)],

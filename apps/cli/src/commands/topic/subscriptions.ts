@@ -6,12 +6,14 @@ import type { Session } from '../../session.ts';
 import { type Column, field, numeric } from '../../terminal/drawing.ts';
 import { parseAttribute } from '../publish/one-message.ts';
 
-type Filter = ReadonlyMap<string, string[]>;
+/** The filter of the command line. `--filter none` results in `'none'`. */
+type Filter = ReadonlyMap<string, string[]> | 'none';
 
 interface SubscribeOptions extends Partial<
-  Pick<Subscription, 'whenFull' | 'match' | 'deadLetterTo' | 'recordSource' | 'keepIfMissing'>
+  Pick<Subscription, 'whenFull' | 'deadLetterTo' | 'recordSource' | 'keepIfMissing'>
 > {
   readonly filter?: Filter;
+  readonly match?: Subscription['match'] | 'none';
 }
 
 const columns: readonly Column<Subscription>[] = [
@@ -37,12 +39,12 @@ function addSubscribe(topic: RrmqCommand): void {
     .argument('<source>', 'Topic to copy jobs from')
     .repeatable(
       '--filter <name=value>',
-      'Only copy jobs with this attribute (repeatable)',
+      'Only copy jobs with this attribute, or "none" (repeatable)',
       collectFilter,
     )
     .option(
       '--match <json>',
-      'Only copy jobs whose "attributes" or "body" match a pattern (default: any job)',
+      'Only copy jobs whose "attributes" or "body" match a pattern, or "none" (default: any job)',
       parseMatch,
     )
     .choice(
@@ -52,27 +54,38 @@ function addSubscribe(topic: RrmqCommand): void {
     )
     .option(
       '--dead-letter-to <topic>',
-      'Send the copies that the subscriber cannot accept to this topic (default: none)',
+      'Send the copies that the subscriber cannot accept to this topic, or "none" (default: none)',
     )
     .option('--record-source', 'Describe the original in a typed attribute of each copy')
+    .option('--no-record-source', 'Stop describing the original in each copy')
     .option('--keep-if-missing', 'Keep the subscription while the subscriber does not exist')
+    .option('--no-keep-if-missing', 'Delete the subscription together with the subscriber')
     .details(`
 A job matches if it has every attribute in the filter, each with one of the
-listed values. Subscribing again replaces all of these options. The source
-topic keeps the original jobs unless its --on-copied setting is "remove".
+listed values. The source topic keeps the original jobs unless its --on-copied
+setting is "remove".
+
+Subscribing again changes only the options that you pass, and "none" removes an
+option. A new --filter or --match replaces both of them, and --when-full refuse
+removes --dead-letter-to.
 
 Examples:
   $ rrmq topic subscribe audit orders
   $ rrmq topic subscribe emails orders --filter country=de --filter country=at
   $ rrmq topic subscribe audit orders --match '{"body":{"id":[{"prefix":"a"}]}}'
-  $ rrmq topic subscribe statistics orders --when-full dead-letter`)
+  $ rrmq topic subscribe statistics orders --when-full dead-letter
+  $ rrmq topic subscribe emails orders --filter none`)
     .runConnected(async (session, name: string, source: string, options: SubscribeOptions) => {
       const { client, output, call } = session;
-      const { whenFull, match, deadLetterTo, recordSource, keepIfMissing } = options;
-      const settings = {
-        filter: Object.fromEntries(options.filter ?? []),
-        ...defined({ whenFull, match, deadLetterTo, recordSource, keepIfMissing }),
-      };
+      const { filter, whenFull, match, deadLetterTo, recordSource, keepIfMissing } = options;
+      const settings = defined({
+        filter: filter === 'none' ? null : filter && Object.fromEntries(filter),
+        match: match === 'none' ? null : match,
+        deadLetterTo: deadLetterTo === 'none' ? null : deadLetterTo,
+        whenFull,
+        recordSource,
+        keepIfMissing,
+      });
       const subscription = await client.topics.subscribe(name, source, { ...call, ...settings });
       if (!output.isInteractive) return output.record(subscription, columns);
       const only = filterText(subscription) && ` that matches ${filterText(subscription)}`;
@@ -152,6 +165,7 @@ function whenFullText({ whenFull, deadLetterTo }: Subscription): string {
 
 /** Checks only the syntax, because the cluster validates the patterns. */
 function parseMatch(text: string): unknown {
+  if (text === 'none') return text;
   try {
     return JSON.parse(text);
   } catch {
@@ -168,6 +182,9 @@ function filterText({ filter, match }: Subscription): string {
 }
 
 function collectFilter(text: string, before: Filter = new Map()): Filter {
+  if (text === 'none' && (before === 'none' || before.size === 0)) return text;
+  if (text === 'none' || before === 'none')
+    throw new InvalidArgumentError('"none" cannot be combined with another filter.');
   const [name, value] = parseAttribute(text);
   return new Map(before).set(name, [...(before.get(name) ?? []), value]);
 }

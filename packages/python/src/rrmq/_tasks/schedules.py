@@ -22,7 +22,7 @@ from .periodic import list_periods
 NAME_PART_BYTES_MAX = 125
 # A schedule that has followed its task keeps its name. This attribute has the name that a new one would get.
 SUCCESSOR_ATTRIBUTE = "rrmq-declared-as"
-# Records that a periodic task owns the schedule, so that `rrmq apply --prune` spares it.
+# Records that a periodic task owns the schedule, so that `rrmq export` omits it.
 OWNED_ATTRIBUTE = "rrmq-periodic"
 
 _TIMING = ("cron", "timeZone", "everyMs", "catchUp", "overlap")
