@@ -204,7 +204,11 @@ describe('a token reads only what it may receive and writes only where it may pu
     const body = { filter: { a: 'b' } };
     await t.node.call('PUT', path, body);
     await expectNeeds(t, ['manage:mails', ...RECEIVE], ['PUT', path, body]);
-    await expectNeeds(t, ['manage:mails', ...RECEIVE, 'publish:mails'], ['PUT', path, {}]);
+    await expectNeeds(
+      t,
+      ['manage:mails', ...RECEIVE, 'publish:mails'],
+      ['PUT', path, { filter: null }],
+    );
   });
 
   it('shows the message of a schedule only to a token that may read or define it', async () => {

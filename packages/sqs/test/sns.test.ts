@@ -357,6 +357,15 @@ describe('subscriptions', () => {
     expect(await raw.queue.one({ WaitTimeSeconds: 20 })).toMatchObject({ Body });
   });
 
+  it('stay managed by their configuration file if an attribute changes', async () => {
+    const { queue, SubscriptionArn } = await subscribe(await createTopic());
+    const path = `/topics/${queue.name}/subscriptions`;
+    await node.v1('PUT', `${path}/sns:topic-${created}`, { managed: true });
+    const attribute = { AttributeName: 'RawMessageDelivery', AttributeValue: 'true' };
+    await sns.setSubscriptionAttributes({ SubscriptionArn, ...attribute });
+    expect(await node.v1('GET', path)).toMatchObject({ sources: [{ managed: true }] });
+  });
+
   it('of an earlier release keep their format and match arrays', async () => {
     const [TopicArn, raw, wrapped] = [
       await createTopic(),

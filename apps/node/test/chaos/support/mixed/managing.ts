@@ -130,7 +130,7 @@ async function subscribe(actor: Actor): Promise<void> {
   const filter = { fan: actor.random.pick<unknown>(['red', ['red', 'blue']]) };
   const isFiltered = source !== BROADCAST_TOPIC || actor.random.chance(0.3);
   const whenFull = actor.random.pick(['refuse', 'dead-letter']);
-  await actor.call('subscribe', { params, body: { whenFull, ...(isFiltered && { filter }) } });
+  await actor.call('subscribe', { params, body: { whenFull, filter: isFiltered ? filter : null } });
   if (actor.random.chance(0.4)) await actor.call('unsubscribe', { params });
 }
 
