@@ -418,6 +418,7 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
     case 'topic':
       return topicRecordFeature(value);
     case 'schedule': {
+      if (value.schedule.managed) return 'managedDefinitions';
       if (value.schedule.reached !== undefined) return 'jobIdentity';
       const own = usesJobs(value) ? 'scheduleOverlap' : 'schedules';
       return newerFeature(
