@@ -60,9 +60,18 @@ def run(code: str, line: str, cluster: Cluster, topic: rrmq.Topic, folder: Path)
     ],
     ids=["script", "django"],
 )
-def test_a_pool_works(code: str, line: str, cluster: Cluster, target: rrmq.Topic, tmp_path: Path) -> None:
+def test_a_pool_works(
+    code: str,
+    line: str,
+    cluster: Cluster,
+    target: rrmq.Topic,
+    tmp_path: Path,
+    capfd: pytest.CaptureFixture[str],
+) -> None:
     with run(code, line, cluster, target, tmp_path):
-        assert target.publish_and_wait("forkserver", timeout=TIMEOUT) == [4, 9]
+        for method in ("forkserver", "spawn"):
+            assert target.publish_and_wait(method, timeout=TIMEOUT) == [4, 9]
+    assert "RuntimeWarning" not in capfd.readouterr().err
 
 
 def test_a_script_without_a_main_guard_gets_an_error(

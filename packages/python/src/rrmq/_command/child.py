@@ -31,12 +31,12 @@ from .._messages.delivery import Delivery
 from .._messages.handler_call import HandlerCall
 from .._messages.waits import Wait, waits
 from .._platform.loop import await_awake, block_on, submit
+from .._platform.pool_main import repeat_in_pools
 from .._platform.process import exit_now
 from .._platform.service_stop import service_stop
 from .._platform.signals import stop_on_signals
 from .._tasks.loops import JobExecutor, ping_task_loops, wait_for_cleanup
 from .leases import describe_client
-from .pool_main import repeat_in_pools
 from .protocol import (
     BEAT_SECONDS,
     EXIT_SECONDS,

@@ -2,6 +2,7 @@
 
 With the start methods "forkserver" and "spawn", those processes inherit no modules. They import only the
 main module again, under the name `__mp_main__`, before they load the function that they must run.
+Python warns if that module is already loaded by then, so neither `rrmq` nor this package may import it.
 """
 
 import os
