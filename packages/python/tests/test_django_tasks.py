@@ -1,5 +1,6 @@
 """The backend for `django.tasks`. Its tasks are in hosts/billing/tasks.py."""
 
+import hashlib
 import importlib
 import os
 import subprocess
@@ -28,6 +29,7 @@ from django.db import connections, transaction
 from django.tasks import signals, task, task_backends
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist, TaskResultMismatch
 from django.test import TestCase, override_settings
+from django.utils.crypto import salted_hmac
 from postgres import start_postgres
 
 import rrmq
@@ -38,7 +40,7 @@ from rrmq.django import get_client, publish_on_commit
 from rrmq.django._commit import _warn_once
 from rrmq.django.tasks import Backend, durable, enqueue_on_commit, enqueue_on_commit_of, options, periodic
 from rrmq.django.tasks._calls import to_json_form
-from rrmq.django.tasks._ids import read_result_id
+from rrmq.django.tasks._ids import parse_result_id, read_result_id
 from rrmq.django.tasks._registry import import_tasks
 
 HOSTS = Path(__file__).parent / "hosts"
@@ -580,6 +582,64 @@ def test_a_unique_call_from_before_the_commit_finds_the_job_that_holds_its_id(ap
         stored = second.id
     assert second.id == first.id == app.tasks.archive.get_result(stored).id
     assert app.backend.get_topic().message(stored).id == app.backend.get_topic().message(first.id).id
+
+
+@pytest.mark.parametrize("value", ["7", "é" * 21, "x" * 22, str(uuid.UUID(int=1)), "x" * 300])
+def test_a_result_id_has_fewer_than_64_characters(
+    app: App, monkeypatch: pytest.MonkeyPatch, value: str
+) -> None:
+    monkeypatch.setattr(app.tasks.echo.func, "_rrmq_options", {"dedup_id": lambda text: text}, raising=False)
+    with transaction.atomic("orders"):
+        ids = [app.tasks.echo.enqueue(each).id for each in (value, f"{value}2")]
+    assert max(map(len, ids)) < 64
+    assert [app.backend.get_result(id).args for id in ids] == [[value], [f"{value}2"]]
+    text = f"billing.tasks.echo:{value}"
+    stored = text if len(text) <= 40 else hashlib.sha256(text.encode()).hexdigest()[:40]
+    assert app.backend.get_topic().message(ids[0]).dedup_id == stored
+    assert app.tasks.echo.enqueue(value).id == app.backend.get_result(ids[0]).id
+    with pytest.raises(TaskResultDoesNotExist):
+        app.backend.get_result(ids[0][:-16] + ids[1][-16:])
+
+
+def test_a_stored_id_with_a_long_signature_finds_its_job(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
+    keys = SimpleNamespace(SECRET_KEY="key", SECRET_KEY_FALLBACKS=[])
+    monkeypatch.setattr("rrmq.django.tasks._ids.settings", keys)
+    app.tasks.echo.enqueue("first")
+    location = f"dedup:billing.tasks.echo:{uuid.uuid4()}"
+    topic = app.backend.get_topic()
+    job = topic.publish(
+        {"args": ["old"]}, name="billing.tasks.echo", dedup_id=location.removeprefix("dedup:")
+    )
+    signature = salted_hmac("rrmq.django.tasks.result", location, "key", algorithm="sha256").hexdigest()[:32]
+    assert app.backend.get_result(f"{location}-{signature}").args == ["old"]
+    assert topic.message(f"{location}-{signature}").id == job.id
+    with pytest.raises(TaskResultDoesNotExist):
+        app.backend.get_result(f"{location}-{'0' * 32}")
+
+
+def test_an_early_id_never_finds_the_call_of_another_queue(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
+    app.configure(("default", "mail"))
+    monkeypatch.setattr(app.tasks.echo.func, "_rrmq_options", {"dedup_id": "same"}, raising=False)
+    with transaction.atomic("orders"):
+        ids = [app.tasks.echo.using(queue_name=each).enqueue(each).id for each in ("default", "mail")]
+    assert [app.backend.get_result(id).args for id in ids] == [["default"], ["mail"]]
+
+
+@pytest.mark.parametrize("secret", ["", "a" * 32, "not a secret " * 9])
+def test_the_longest_job_id_leaves_room_for_its_secret(secret: str) -> None:
+    job_id = f"{9 * 10**14}-{9 * 10**14}"
+    id = read_result_id(job_id, None, {"rrmq-result-secret": secret})
+    parsed = parse_result_id(id)
+    assert len(id) == 63 and parsed and parsed.reference == job_id and parsed.matches(id)
+    assert parsed.is_signed("default") == (secret != "a" * 32)
+
+
+def test_a_topic_that_sets_no_limit_runs_a_task_once(app: App, caplog: pytest.LogCaptureFixture) -> None:
+    get_client().topics.ensure(f"{app.prefix}default", key_concurrency=4, retention=timedelta(days=1))
+    result = app.tasks.fail_once.enqueue()
+    app.start()
+    assert (reach(result).status, result.attempts) == ("FAILED", 1)
+    assert "differs from its definition" not in caplog.text
 
 
 def test_a_committed_unique_call_never_gets_the_result_of_a_later_call(

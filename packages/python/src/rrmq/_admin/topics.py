@@ -1,7 +1,7 @@
 """Reads, pauses and purges topics, and creates those that an application needs."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal, TypedDict, overload
@@ -102,6 +102,8 @@ class TopicInfo:
     """The topic's job counts and other statistics, with the names of the HTTP API."""
     paused: Mapping[str, Any] = field(default_factory=dict, compare=False)
     """Whether `publishing` and `receiving` are paused, and the paused `keys` if there are any."""
+    sets_max_failures: bool = field(default=True, compare=False)
+    """False if `maxFailures` has its default, which is 10 for a handler and 1 for a task."""
 
 
 class PauseFilter(TypedDict, total=False):
@@ -198,7 +200,8 @@ def encode_settings(settings: TopicSettings) -> bytes:
 
 
 def _parse_topic(name: str, fields: Json, *, created: bool = False) -> TopicInfo:
-    return TopicInfo(name, created, fields["settings"], fields["stats"], fields["paused"])
+    sets_max_failures = "maxFailures" in fields.get("explicitLimits", ["maxFailures"])
+    return TopicInfo(name, created, fields["settings"], fields["stats"], fields["paused"], sets_max_failures)
 
 
 async def fetch_topic(transport: Transport, name: str) -> TopicInfo:
@@ -279,9 +282,13 @@ class BaseTopics:
         paused: Mapping[str, Any] = response.json()["paused"]
         return paused
 
-    async def _ensure_one(self, name: str, settings: bytes) -> TopicInfo:
+    async def _ensure_one(self, name: str, settings: bytes, implied: Collection[str] = ()) -> TopicInfo:
+        """`implied` names the settings that need not match if the topic does not set `maxFailures`."""
         topic = await create_if_missing(self._transport, name, settings)
-        differences = ", ".join(_list_differences(json.loads(settings), topic.settings))
+        defined = json.loads(settings)
+        if not topic.sets_max_failures:
+            defined = {setting: value for setting, value in defined.items() if setting not in implied}
+        differences = ", ".join(_list_differences(defined, topic.settings))
         if differences and not topic.created and name not in self._warned:
             self._warned.add(name)
             log.warning(

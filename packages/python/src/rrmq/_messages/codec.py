@@ -173,12 +173,16 @@ def check_many(bodies: object, options: Mapping[str, object]) -> None:
 class TopicCodec:
     """A topic's name and schemas."""
 
-    def __init__(self, name: str, schema: object = None, result: object = None) -> None:
+    def __init__(
+        self, name: str, schema: object = None, result: object = None, *, has_tasks: bool = False
+    ) -> None:
         if not isinstance(name, str) or not name:
             raise ValueError(f"A topic name must be a non-empty string, but it is {name!r}.")
         self.name = name
         self.body = Schema(schema)
         self.result = Schema(result)
+        # A worker reports this to the cluster, because tasks have other default attempts than handlers.
+        self.has_tasks = has_tasks
 
     def encode(self, body: object, options: Mapping[str, object], known: Fields = _FIELDS) -> bytes:
         if isinstance(body, Message):

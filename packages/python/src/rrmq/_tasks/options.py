@@ -36,7 +36,11 @@ class TaskOptions(TypedDict, total=False):
     The function takes the task's arguments without the context. A value above 256 bytes becomes its hash.
     """
     dedup_id: Identifier | None
-    """It has the same forms as `key`, and applies only to the calls of this task."""
+    """It has the same forms as `key`, and applies only to the calls of this task.
+
+    The job stores it as "TASK_NAME:VALUE". For a Django task, a text of more than 40 characters becomes the
+    first 40 hexadecimal digits of its SHA-256 hash, because the ID of a result contains it.
+    """
     dedup_until: Literal["finished", "started"] | None
     """The default is "finished" if the task has a `dedup_id`."""
     on_duplicate: Literal["drop", "replace"] | None
@@ -80,8 +84,10 @@ def has_identifiers(task: Declaration) -> bool:
     return any(task.options.get(name) is not None for name in _IDENTIFIERS)
 
 
-def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
-    """Returns the message options for one call of a task."""
+def resolve_options(
+    task: Declaration, args: list[Any], kwargs: Json, dedup_length_max: int = KEY_BYTES_MAX
+) -> Json:
+    """Returns the message options for one call of a task. `dedup_length_max` counts characters."""
     resolved: Json = dict(task.options)
     bound = None
     for name in _IDENTIFIERS:
@@ -89,8 +95,8 @@ def resolve_options(task: Declaration, args: list[Any], kwargs: Json) -> Json:
             bound = bound or _bind(task, args, kwargs)
             value = _evaluate(resolved[name], task, bound)
             # Tasks may share a key, but one task must never be dropped as the duplicate of another.
-            prefix = f"{task.name}:" if name == "dedup_id" else ""
-            resolved[name] = None if value is None else shorten_id(f"{prefix}{value}")
+            prefix, length_max = (f"{task.name}:", dedup_length_max) if name == "dedup_id" else ("", None)
+            resolved[name] = None if value is None else shorten_id(f"{prefix}{value}", length_max=length_max)
     if resolved.get("dedup_id") is None:
         resolved |= {"dedup_until": None, "on_duplicate": None}
     return resolved
@@ -110,6 +116,8 @@ def _evaluate(identifier: Identifier, task: Declaration, bound: BoundArguments) 
     return identifier(*bound.args[1 if task.takes_context else 0 :], **bound.kwargs)
 
 
-def shorten_id(text: str, bytes_max: int = KEY_BYTES_MAX) -> str:
+def shorten_id(text: str, bytes_max: int = KEY_BYTES_MAX, *, length_max: int | None = None) -> str:
     data = text.encode(errors="backslashreplace")
-    return data.decode() if len(data) <= bytes_max else hashlib.sha256(data).hexdigest()
+    text = data.decode()
+    fits = len(data) <= bytes_max and (length_max is None or len(text) <= length_max)
+    return text if fits else hashlib.sha256(data).hexdigest()[:length_max]

@@ -15,7 +15,6 @@ from django.tasks import DEFAULT_TASK_QUEUE_NAME, Task, TaskResult
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
-from django.utils.crypto import constant_time_compare
 from django.utils.module_loading import import_string
 from typing_extensions import Unpack
 
@@ -47,7 +46,7 @@ from .._commit import (
     will_commit,
 )
 from ._calls import Call, parse_call, round_trip
-from ._ids import QueueTopic, add_secret, assign_early_id, parse_result_id, read_result_id
+from ._ids import ID_LENGTH_MAX, QueueTopic, add_secret, assign_early_id, parse_result_id, read_result_id
 from ._options import to_declaration
 from ._registry import AnyTask, find_task, import_tasks, list_tasks, register
 from ._results import AnyResult, create_result, to_result, update
@@ -75,10 +74,11 @@ class Backend(BaseTaskBackend):
     - `TOPIC` has the settings of a new topic. A worker logs a warning if an existing topic differs.
     - `WORKER` has the options of each queue's worker. A hook or a middleware can be a dotted path.
     - `ENQUEUE_ON_COMMIT` is true by default, so `enqueue` waits for the open transactions to commit. The
-      result's ID is valid at once. For a task with a `dedup_id`, that ID contains the unique ID and finds the
-      newest call, until the commit replaces it with an ID that finds only this call's job. In a topic with
-      `dedup_strict`, an ID from before the commit works only during the deduplication window. With `False`,
-      `enqueue` publishes at once, even if the transaction is later rolled back.
+      result's ID is valid at once. For a task with a `dedup_id`, that ID contains the unique ID or its hash,
+      and finds the newest call in its queue, until the commit replaces it with an ID that finds only this
+      call's job. In a topic with `dedup_strict`, an ID from before the commit works only during the
+      deduplication window. With `False`, `enqueue` publishes at once, even if the transaction is later rolled
+      back.
     - `DATABASE` is the alias of the only database whose commit `enqueue` and `enqueue_on_commit` wait for.
       By default, they wait for every open transaction.
     - `UNKNOWN_TASK_TIMEOUT` is how long after its enqueue a task waits for a worker that knows it, without
@@ -157,12 +157,12 @@ class Backend(BaseTaskBackend):
                 refusal = error if error.code == "forbidden" else refusal
                 continue
             own_id = read_result_id(message.original_id, message.dedup_id, message.attributes)
-            if not (constant_time_compare(result_id, own_id) or parsed.is_signed):
+            if not (parsed.matches(own_id) or parsed.is_signed(self._prefix + queue)):
                 continue
             if not (task := find_task(message.name or "")):
                 raise TaskResultDoesNotExist(f"Job {result_id} is for the unknown task {message.name!r}.")
             # A unique ID can pass to a newer job, so a refresh must not follow it.
-            id = own_id if parsed.location.startswith("dedup:") else result_id
+            id = own_id if parsed.location.startswith("dedup:") else result_id[:ID_LENGTH_MAX]
             try:
                 return to_result(parse_call(task, message.body, self.alias, queue), id, message)
             except (ValueError, InvalidTask) as error:
@@ -185,7 +185,7 @@ class Backend(BaseTaskBackend):
 
         They do not check the secret part of that ID, so call `get_result` first if a user has sent it.
         """
-        return QueueTopic(get_client(), TopicCodec(self._prefix + queue_name))
+        return QueueTopic(get_client(), TopicCodec(self._prefix + queue_name, has_tasks=True))
 
     def start_workers(self, queues: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
         """Starts one worker for each of `queues`, or for every queue.
@@ -199,10 +199,19 @@ class Backend(BaseTaskBackend):
     def _prepare_queues(self, names: list[str]) -> None:
         tasks = list_tasks(self.alias)
         topics = {name: self.get_topic(name) for name in names}
-        get_client().topics.ensure(list(topics.values()), **self._topic_settings)
+        for topic in topics.values():
+            self._ensure_topic(topic)
         for name, topic in topics.items():
             own = [_to_schedulable(each) for each in tasks if each.queue_name == name]
             TopicSchedules(topic._sender, topic.name, _find_function).apply(own, settings.TIME_ZONE)
+
+    def _ensure_topic(self, topic: Topic) -> None:
+        # A topic that does not set `max_failures` gives these limits to its tasks by itself.
+        implied = {"maxFailures": "max_failures", "maxCrashes": "max_crashes"}
+        names = [name for name, option in implied.items() if option not in self.options.get("TOPIC", {})]
+        run_blocking(
+            get_client().topics._ensure_one(topic.name, encode_settings(self._topic_settings), names)
+        )
 
     def _start_queues(
         self, names: list[str], options: WorkerOptions, concurrency: Mapping[str, int]
@@ -292,7 +301,7 @@ class Backend(BaseTaskBackend):
             if error.code != "unknown-topic":
                 raise
         self._check_options()
-        get_client().topics.ensure(topic, **self._topic_settings)
+        self._ensure_topic(topic)
         return use(topic)
 
     def _publish(
@@ -317,7 +326,7 @@ class Backend(BaseTaskBackend):
     def _enqueue_on_commit(self, call: Call, database: str | None) -> AnyResult:
         check_arguments(to_declaration(call.task), call.args, call.kwargs)
         message = call.to_message()
-        result = create_result(call, assign_early_id(message), None)
+        result = create_result(call, assign_early_id(message, self._prefix + call.task.queue_name), None)
         self._publish_on_commit(call, message, database, result)
         _uncommitted[result.id] = call
         return result

@@ -17,6 +17,7 @@ from ..._messages.codec import Message
 from ..._messages.result_writer import encode_result
 from ..._tasks.calls import parse_body
 from ..._tasks.options import resolve_options
+from ._ids import DEDUP_ID_LENGTH_MAX
 from ._options import to_declaration
 from ._registry import AnyTask
 
@@ -78,7 +79,7 @@ class Call:
     def to_message(self) -> Message[Json]:
         task = self.task
         body = {"args": self.args, "kwargs": self.kwargs, "priority": int(task.priority)}
-        options = resolve_options(to_declaration(task), self.args, self.kwargs)
+        options = resolve_options(to_declaration(task), self.args, self.kwargs, DEDUP_ID_LENGTH_MAX)
         if isinstance(run_after := task.run_after, timedelta):
             options["delay"] = run_after
         elif run_after is not None:
