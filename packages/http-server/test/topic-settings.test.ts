@@ -29,7 +29,9 @@ function convert(values: Readonly<Record<string, unknown>>): TopicSettings {
   const body = putTopicBodySchema.parse(buildSettings(({ path }) => values[path]));
   const settings = settingsOf(body, undefined);
   if (settings instanceof ErrorReply) throw new Error('The settings were rejected.');
-  return settings;
+  // The source of a limit is not a setting, and would hide the version of every older one.
+  const { maxFailuresSource: _source, ...others } = settings;
+  return others;
 }
 
 const SAMPLES: Readonly<Record<Exclude<TopicSetting['kind'], 'choice'>, readonly unknown[]>> = {

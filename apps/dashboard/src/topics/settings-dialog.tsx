@@ -35,6 +35,7 @@ import { formatCount, percentText } from '../format.ts';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
 import { findLosses } from './losses.ts';
+import { withoutDefaultLimits } from './retry-limits.ts';
 import { ALERTS, RETENTION, SETTING_GROUPS, type SettingGroup } from './setting-groups.ts';
 import { ThresholdField, formatThreshold, readThreshold } from './threshold-field.tsx';
 
@@ -187,7 +188,7 @@ export function SettingsDialog(props: Props) {
   const changed = preview && listChanges(topic.settings, preview.settings);
   const dropPreview = () => setPreview(undefined);
   const submit = async (form: FormData) => {
-    const body = JSON.stringify(readSettings(form, topic.settings));
+    const body = JSON.stringify(withoutDefaultLimits(readSettings(form, topic.settings), topic));
     const dryRun = preview?.body !== body;
     const { settings } = await call<'putTopic'>(topicPath(topic.name), {
       method: 'PUT',

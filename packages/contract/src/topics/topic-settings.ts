@@ -79,7 +79,7 @@ export const TOPIC_SETTINGS = {
     flag: '--max-failures',
     help: `Number of failures before a job is dead-lettered, 1 to ${FAILURES_MAX} or "unlimited"`,
     description:
-      'Number of failures after which a message becomes a dead letter. With `null` or `unlimited`, messages are retried forever.',
+      'Number of failures after which a message becomes a dead letter. With `null` or `unlimited`, messages are retried forever. If it is not set, a topic of Python tasks has 1, and a default `maxCrashes` of 3.',
   },
   maxCrashes: {
     kind: 'count',

@@ -40,6 +40,13 @@ export interface TopicSettings {
   /** Number of failures after which a message is dead-lettered, from 1 to `FAILURES_MAX`, or `Infinity`. */
   readonly maxFailures: number;
   /**
+   * Says whether a request has chosen `maxFailures`, if that has its default value. Topics from before `taskDefaults` lack
+   * it, and count as chosen.
+   */
+  readonly maxFailuresSource?: 'default' | 'request';
+  /** Set once a worker of tasks has received from the topic. See `retryLimitsOf`. */
+  readonly runsTasks?: true;
+  /**
    * The retry delay for a nack that does not specify one. After the nth failure, it is `initialMs * 2 ** (n - 1)`,
    * capped at `maxMs`. Both values range from 0 to `DELAY_MS_MAX`, and `initialMs` must not exceed `maxMs`.
    * `jitter`, from 0 to 1, is the largest fraction by which a delay is shortened at random.
@@ -384,6 +391,24 @@ const OPTIONAL_SETTINGS: Record<Exclude<keyof TopicSettings, AlwaysStored>, Opti
     usesJobCounters: false,
     layout: flag('holdsKeysDuringCalls', true),
   },
+  maxFailuresSource: {
+    bit: 25,
+    feature: 'taskDefaults',
+    usesJobCounters: false,
+    layout: flag('maxFailuresSource', 'default'),
+  },
+  requestedMaxFailures: {
+    bit: 26,
+    feature: 'taskDefaults',
+    usesJobCounters: false,
+    layout: flag('maxFailuresSource', 'request'),
+  },
+  runsTasks: {
+    bit: 27,
+    feature: 'taskDefaults',
+    usesJobCounters: true,
+    layout: flag('runsTasks', true),
+  },
 };
 
 const ALL_OPTIONAL: readonly OptionalSetting[] = Object.values(OPTIONAL_SETTINGS);
@@ -476,5 +501,6 @@ function readSettings(reader: ByteReader): TopicSettings {
   for (const optional of ALL_OPTIONAL)
     if (hasBit(flags, optional)) settings = optional.layout.read(reader, settings);
   if (flagsOf(settings) !== flags || findPriorityConflict(settings) !== undefined) reader.fail();
+  if (settings.maxFailuresSource && maxFailures !== defaultTopicSettings.maxFailures) reader.fail();
   return settings;
 }

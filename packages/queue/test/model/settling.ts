@@ -291,12 +291,20 @@ export function expireLease(state: ReferenceState, target: HeldInTopic): void {
   else fail(state, target, { at: state.at, kind: 'lease-expired', reason: '' }, { state: 'ready' });
 }
 
+/** A job's own options come first, then what its topic sets, and then the defaults. */
+function retryRulesOf({ topic: { settings }, held }: HeldInTopic) {
+  const { maxFailures: _unset, ...chosen } = settings;
+  const usesTaskDefaults = settings.runsTasks && settings.maxFailuresSource === 'default';
+  const ofTopic = usesTaskDefaults ? { maxFailures: 1, maxCrashes: 3, ...chosen } : settings;
+  return { ...ofTopic, ...held.message.job };
+}
+
 /** Counts a first crash if the job then has at least two left, unless its worker must report every start. */
 function expirePrefetched(state: ReferenceState, target: HeldInTopic): void {
   const { topic, held } = target;
   if (has(state, 'unreportedCrashes') && !held.crashes) {
     if (topic.usesJobs) charge(state, topic, held);
-    const { maxCrashes = 0, dedupUntil } = { ...topic.settings, ...held.message.job };
+    const { maxCrashes = 0, dedupUntil } = retryRulesOf(target);
     if (maxCrashes - 1 >= 2 && dedupUntil !== 'started') {
       const reason =
         'The lease expired before the worker reported a start, so the job may not have run.';
@@ -317,7 +325,7 @@ function fail(
   if (topic.usesJobs) charge(state, topic, held);
   topic.counts.failed += 1;
   note(held, event);
-  const { maxFailures, maxCrashes } = { ...topic.settings, ...held.message.job };
+  const { maxFailures, maxCrashes } = retryRulesOf(target);
   const isCrash = event.kind === 'lease-expired' && maxCrashes !== undefined;
   if (isCrash) held.crashes = (held.crashes ?? 0) + 1;
   else held.failures += 1;

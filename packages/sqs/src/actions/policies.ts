@@ -1,6 +1,6 @@
 // Redrive policies, and the policies that limit which queues may use a dead-letter queue.
 import type { TopicSettings } from '@rrmq/queue';
-import { FAILURES_MAX } from '@rrmq/queue/internal';
+import { FAILURES_MAX, withRetryLimits } from '@rrmq/queue/internal';
 import { shown } from '../errors.ts';
 import { invalidValue } from '../messages/validation.ts';
 import { type Queue, isFifo, queueArn, queueInArn } from './queue-lookup.ts';
@@ -23,7 +23,7 @@ export function parseJsonObject(text: string): JsonObject | undefined {
 }
 
 export function redrivePolicyOf({ context, settings }: Queue): string | undefined {
-  const { deadLetterTo, maxFailures } = settings;
+  const { deadLetterTo, maxFailures } = withRetryLimits(settings);
   if (deadLetterTo === undefined || maxFailures === Infinity) return undefined;
   const deadLetterTargetArn = queueArn(context, deadLetterTo.topic);
   return JSON.stringify({ deadLetterTargetArn, maxReceiveCount: maxFailures });
@@ -31,8 +31,9 @@ export function redrivePolicyOf({ context, settings }: Queue): string | undefine
 
 /** Applies a redrive policy, or removes the policy if the text is empty. */
 export function withRedrivePolicy(text: string, { context, name, settings }: Queue): TopicSettings {
-  const { deadLetterTo, ...rest } = settings;
-  if (text === '') return deadLetterTo === undefined ? rest : { ...rest, maxFailures: Infinity };
+  const { deadLetterTo, maxFailuresSource: _replaced, ...rest } = settings;
+  if (text === '')
+    return deadLetterTo === undefined ? settings : { ...rest, maxFailures: Infinity };
   const reject = (reason: string): Error => invalidValue('RedrivePolicy', text, reason);
   const policy = parseJsonObject(text);
   if (policy === undefined) throw reject('Redrive policy is not a valid JSON map.');

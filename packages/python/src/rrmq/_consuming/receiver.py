@@ -303,6 +303,8 @@ class Receiver:
         options = {"max": wanted, "waitMs": to_ms(poll.wait), **self._buffer.receive_fields}
         if not (self._leases.follows_topic and self._is_lease_reported):
             options["leaseMs"] = to_ms(self._leases.seconds)
+        if self._parts.codec.has_tasks:
+            options["tasks"] = True
         body = encode(options)
         if poll.acks:
             body = with_field(body, b"settle", b'{"ack":%b}' % encode_list(poll.acks))

@@ -10,7 +10,8 @@ from .._admin.topics import TopicSettings
 from .._common.call_shapes import read_signature
 from .._common.json import Json
 
-# A task that raises is not retried, because it may not be safe to repeat. A crash is not its fault.
+# A task that raises is not retried, because it may not be safe to repeat. A crash is not its fault. The
+# cluster also applies these limits to a topic that sets no `maxFailures`, once a worker of tasks receives.
 TOPIC_DEFAULTS: TopicSettings = {"max_failures": 1, "max_crashes": 3, "retention": timedelta(days=1)}
 
 _BODY_TYPES = {"args": list, "kwargs": dict, "priority": int, "run_after": str}

@@ -90,7 +90,7 @@ def _prepare_later(topic: BaseTopic[Any, Any], consumer: Consumer, outcome: Futu
 
 def _start(topic: BaseTopic[Any, Any], options: WorkerOptions, *, is_prepared: bool) -> Worker:
     # The topic's schemas do not describe the calls of tasks.
-    plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name))
+    plain: BaseTopic = BaseTopic(topic._transport, topic._sender, TopicCodec(topic.name, has_tasks=True))
     runner = Runner(topic.name, TaskLoop(find_running_loop()), options)
     handler: Handler = runner.handle
     if batch := find_batch_limits(topic.name):

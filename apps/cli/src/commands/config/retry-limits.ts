@@ -1,0 +1,19 @@
+// A task runs once unless its topic sets `maxFailures`, so a file that names the usual value differs from one that omits it.
+import type { TopicInfo } from '@rrmq/client';
+import { TOPIC_SETTINGS } from '@rrmq/contract/internal';
+import type { Fields, Resource } from './resources.ts';
+
+/** Returns the settings of a topic without the retry limits that are only defaults. */
+export function declaredSettings({ settings, explicitLimits }: TopicInfo): object {
+  if (explicitLimits === undefined) return settings;
+  const { maxFailures: _failures, maxCrashes: _crashes, ...others } = settings;
+  return { ...others, ...Object.fromEntries(explicitLimits.map((name) => [name, settings[name]])) };
+}
+
+/** Hides a `maxFailures` that the cluster keeps if the file omits it, because the topic is older than the record of its source. */
+export function withComparableLimit(before: Resource, after: Fields): Resource {
+  if (before.info?.explicitLimits !== undefined || 'maxFailures' in after) return before;
+  const { maxFailures, ...fields } = before.fields;
+  // A node of an earlier release reports no source for any value, and resets the others.
+  return maxFailures === TOPIC_SETTINGS.maxFailures.default ? { ...before, fields } : before;
+}

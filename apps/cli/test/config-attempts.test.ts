@@ -1,0 +1,52 @@
+import { expect, it } from '@jest/globals';
+import { FEATURES } from '@rrmq/contract/features';
+import { RealNodes } from './support/real-nodes.ts';
+
+const UNCHANGED = { code: 0, out: '', err: '' };
+
+const apply = (on: RealNodes, file: object) =>
+  on.run(['apply', '-f', '-'], { stdin: [JSON.stringify(file)] });
+
+const exportFile = async (on: RealNodes): Promise<{ topics: object }> =>
+  JSON.parse((await on.run(['export', '-o', 'json'])).out) as { topics: object };
+
+/** Receives like a worker of tasks, and returns the attempts and the crashes that the topic allows. */
+async function readTaskLimits(on: RealNodes, topic: string): Promise<unknown[]> {
+  const response = await fetch(`${on.url}/v1/topics/${topic}/receive`, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify({ tasks: true, waitMs: 0 }),
+  });
+  expect(await response.json()).toMatchObject({ messages: [] });
+  const { maxFailures, maxCrashes } = (await on.client.topics.get(topic)).settings;
+  return [maxFailures, maxCrashes];
+}
+
+it('keeps the attempts of tasks through an upgrade, an export and an apply', async () => {
+  await using old = await RealNodes.start(1, ['--hold-version', `${FEATURES.taskDefaults - 1}`]);
+  await apply(old, { topics: { stored: {} } });
+  expect(await old.run(['cluster', 'finalize'])).toMatchObject({ code: 0 });
+  expect(await apply(old, { topics: { stored: {} } })).toEqual(UNCHANGED);
+  const topics = {
+    crashes: { maxCrashes: 3 },
+    stored: { leaseMs: 5000 },
+    ten: { maxFailures: 10 },
+    unset: { keys: { concurrency: 4 } },
+  };
+  expect(await apply(old, { topics })).toMatchObject({ code: 0 });
+  const readAll = (on: RealNodes) =>
+    Promise.all(Object.keys(topics).map((name) => readTaskLimits(on, name)));
+  const once = [1, 3];
+  const ten = [10, undefined];
+  expect(await readAll(old)).toEqual([once, ten, ten, once]);
+
+  const file = await exportFile(old);
+  expect(file.topics).toEqual({ ...topics, stored: { leaseMs: 5000, maxFailures: 10 } });
+  for (const each of [file, { topics }]) expect(await apply(old, each)).toEqual(UNCHANGED);
+  await using fresh = await RealNodes.start(1);
+  await apply(fresh, file);
+  expect(await readAll(fresh)).toEqual([once, ten, ten, once]);
+
+  await apply(fresh, { topics: { ten: {}, unset: { maxFailures: 10 } } });
+  expect(await readAll(fresh)).toEqual([once, ten, once, ten]);
+});

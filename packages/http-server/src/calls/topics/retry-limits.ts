@@ -1,0 +1,64 @@
+// Records who has chosen a topic's retry limits, because tasks get other defaults than handlers do.
+import { has } from '@rrmq/contract/features';
+import type { TopicBody } from '@rrmq/contract/internal';
+import { type QueueView, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import type { MaybeReply, Call } from '../../request/call.ts';
+import { propose } from '../../request/proposals.ts';
+import { commandError } from '../../request/queue-errors.ts';
+
+/** Returns whether a topic has had the usual `maxFailures` since before its source was recorded. */
+const hasUnknownSource = ({ maxFailures, maxFailuresSource }: TopicSettings): boolean =>
+  maxFailures === defaultTopicSettings.maxFailures && maxFailuresSource === undefined;
+
+/** Returns the facts to store beside the `maxFailures` of a request. `before` has the settings that it replaces. */
+export function recordRetryLimits(
+  given: number | undefined,
+  before: TopicSettings | undefined,
+): Pick<TopicSettings, 'maxFailuresSource' | 'runsTasks'> {
+  const kept = before?.runsTasks ? ({ runsTasks: true } as const) : {};
+  if (given !== undefined && given !== defaultTopicSettings.maxFailures) return kept;
+  // A file that is older than this record must not change how often the tasks of a stored topic run.
+  if (before !== undefined && hasUnknownSource(before)) return kept;
+  return { ...kept, maxFailuresSource: given === undefined ? 'default' : 'request' };
+}
+
+/** Removes the source of `maxFailures` during a rolling upgrade, when some nodes could not store it. */
+export function forClusterVersion(queue: QueueView, settings: TopicSettings): TopicSettings {
+  if (has(queue, 'taskDefaults')) return settings;
+  const { maxFailuresSource: _unsupported, ...others } = settings;
+  return others;
+}
+
+/** Returns the fields of a topic's response that explain its retry limits. */
+export function retryFactsBody(
+  settings: TopicSettings,
+): Pick<TopicBody, 'explicitLimits' | 'runsTasks'> {
+  const explicitLimits = [
+    ...(settings.maxFailuresSource === 'default' ? [] : ['maxFailures' as const]),
+    ...(settings.maxCrashes === undefined ? [] : ['maxCrashes' as const]),
+  ];
+  return {
+    ...(!hasUnknownSource(settings) && { explicitLimits }),
+    ...(settings.runsTasks && { runsTasks: true }),
+  };
+}
+
+/**
+ * Records that a topic runs tasks, and then continues a receive request. The record comes first, because the response
+ * tells the worker how many attempts its jobs have.
+ */
+export function afterMarkingTasks(call: Call, topic: string, then: () => MaybeReply): MaybeReply {
+  const { queue } = call.node;
+  const found = queue.topic(topic);
+  if (found === undefined || found.settings.runsTasks || !has(queue, 'taskDefaults')) return then();
+  const command = {
+    kind: 'update-topic',
+    topic,
+    settings: { ...found.settings, runsTasks: true },
+    expected: { number: found.number, version: found.version },
+  } as const;
+  return propose(call, command, (result) => {
+    if (!result.ok && result.code !== 'version-mismatch') return commandError(result, command);
+    return call.isDone ? undefined : afterMarkingTasks(call, topic, then);
+  });
+}
