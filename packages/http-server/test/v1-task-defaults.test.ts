@@ -42,7 +42,8 @@ describe('a topic of tasks', () => {
     ['PATCH', { maxFailures: 10 }, {}, [10, 3], ['maxFailures', 'maxCrashes']],
     ['PUT', { maxFailures: null }, {}, [null, 3], ['maxFailures', 'maxCrashes']],
     ['PUT', { maxFailures: 10 }, REPLACE, OF_HANDLERS, ['maxFailures']],
-  ])('answers %s with %j and %j', async (method, body, headers, expected, explicitLimits) => {
+  ])('answers %s with %j and %j', async (method, body, headers, ...outcome) => {
+    const [expected, explicitLimits] = outcome;
     await using t = await JobCalls.start();
     await t.ok('PUT', 'topics/new', {});
     await receiveTasks(t);
