@@ -37,6 +37,7 @@ import { someRetriedHistories, someRetriedSteps } from './support/some-step-retr
 import { someSteps } from './support/some-steps.ts';
 import { someStrictSteps } from './support/some-strict-steps.ts';
 import { someSubscriptionSteps } from './support/some-subscriptions.ts';
+import { someTaskTopics } from './support/some-task-topics.ts';
 import { someTenantSteps } from './support/some-tenants.ts';
 import { someThrownErrors } from './support/some-thrown-errors.ts';
 import { someTypedResults } from './support/some-typed-results.ts';
@@ -225,6 +226,7 @@ describe('the machine', () => {
         withSmallBudget(someClosedWaits),
       ),
     ],
+    ['any history with topics of tasks', someTaskTopics.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that start by priority within their key',
       somePrioritySteps.map((steps) => [RAISE, ...steps]),

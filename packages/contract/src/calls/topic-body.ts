@@ -356,6 +356,14 @@ export const topicSchema = object({
     'Creation time, or `null` for a topic created by an early release.',
   ],
   settings: [topicSettingsSchema, 'All settings, including defaults.'],
+  explicitLimits: [
+    z.array(z.enum(['maxFailures', 'maxCrashes'])).exactOptional(),
+    'The retry limits that a request has set. The others have their defaults. Omitted if `maxFailures` has been 10 since before cluster version 28, which counts as set.',
+  ],
+  runsTasks: [
+    z.literal(true).exactOptional(),
+    'Present once a worker of tasks has received from the topic. Unless `maxFailures` is set, it is then 1, and the default of `maxCrashes` is 3.',
+  ],
   paused: [pausedSchema, 'Whether publishing, receiving or single keys are paused.'],
   purge: [
     object({

@@ -674,6 +674,13 @@ const version27: Row[] = [
 const DEDUPLICATED = { contentType: '', body: Buffer.from('a'), dedupId: 'd' };
 
 const version28: Row[] = [
+  createWith('the default attempts of tasks', `0000000a 30750000 0a000000 ${DEFAULTS}`, {
+    maxFailuresSource: 'default',
+    runsTasks: true,
+  }),
+  createWith('ten requested attempts', `00000004 30750000 0a000000 ${DEFAULTS}`, {
+    maxFailuresSource: 'request',
+  }),
   [
     'publish that skips the duplicates of dead letters',
     '01 02 1000 01000000 74 01000000 20000000 00000000 01000000 61 01000000 64',

@@ -19,8 +19,9 @@ const BINARY_TYPE = 'application/octet-stream';
 /** The defaults of a file, which are the server's except for `managed`. A setting that is missing here is still exported and applied, even with its default value. */
 const DEFAULTS: Readonly<Record<Kind, Fields>> = {
   // The cluster keeps this switch if a file omits it, so a file that turns it on must send it.
+  // A `maxFailures` of 10 is not the default of tasks, so it must be sent too.
   topic: buildSettings((setting) =>
-    setting.path === 'keys.holdDuringCalls' ? undefined : setting.default,
+    ['keys.holdDuringCalls', 'maxFailures'].includes(setting.path) ? undefined : setting.default,
   ),
   subscription: {
     filter: {},

@@ -14,6 +14,7 @@ import {
   referencesOf,
   topicLabel,
 } from './resources.ts';
+import { withComparableLimit } from './retry-limits.ts';
 import { SubscriptionGraph } from './subscription-graph.ts';
 
 /** One write. A creation has no `before`, and a deletion has no `after`. */
@@ -59,6 +60,7 @@ export function differences(
     }
     if (before?.info !== undefined)
       before = { ...before, fields: withComparableHold(before.fields, after) };
+    if (before?.info !== undefined) before = withComparableLimit(before, after);
     if (!isSame(before?.fields, after)) changes.push({ ...identity, before, after });
   }
   for (const before of pruned) changes.push({ ...before, before, after: undefined });
