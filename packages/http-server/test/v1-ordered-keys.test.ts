@@ -65,6 +65,18 @@ it('the diagnosis of a key that a step blocks says how to retry that step now', 
   });
 });
 
+it('the diagnosis does not advise canceling a job that may have failed for its batch', async () => {
+  await using t = await JobCalls.start();
+  for (const body of [1, 2]) await t.publish({ body, key: 'k' });
+  await t.ok('POST', 'topics/orders/nack', { tokens: [await t.lease()] });
+  for (const path of ['diagnosis', 'messages/1-1/diagnosis', 'messages/1-2/diagnosis'])
+    expect(JSON.stringify(await t.get(`topics/orders/${path}`))).not.toMatch(/cancel/i);
+  expect(await t.get('topics/orders/messages/1-2/diagnosis')).toMatchObject({
+    cause: 'blocked-key',
+    advice: expect.stringContaining('a later job of the key'),
+  });
+});
+
 it('a running job that keeps its key while its child waits for a signal is diagnosed and listed', async () => {
   await using t = await JobCalls.start({ leaseMs: 20_000 });
   for (const body of [1, 2]) await t.publish({ body, key: 'k' });

@@ -8,6 +8,7 @@ import json
 import sys
 import threading
 import time
+from array import array
 from collections.abc import Sequence
 from concurrent.futures import Future
 from itertools import count
@@ -58,7 +59,14 @@ def settle(jobs: Sequence[Any], plan: Json) -> list[Any]:
     return [job for job in jobs if job.id not in methods]
 
 
-def end(ending: str, ids: list[str]) -> object:
+def resolve(value: object) -> Future[object]:
+    future: Future[object] = Future()
+    future.set_result(value)
+    return future
+
+
+def end(ending: str, jobs: list[Any]) -> object:
+    ids = [job.id for job in jobs]
     errors = {
         "throws": RuntimeError("The batch failed."),
         "throws-reject": rrmq.Reject("The batch failed."),
@@ -85,6 +93,29 @@ def end(ending: str, ids: list[str]) -> object:
         "lists-second-in-both-forms": [
             {"id": id, "status": "failed", "batchItemFailures": [{"itemIdentifier": id}]} for id in ids[1:2]
         ],
+        "returns-all-jobs": jobs[::-1],
+        "returns-first-job": jobs[0],
+        "omits-last-job": jobs[:-1],
+        "omits-first-job": tuple(jobs[1:]),
+        "blanks-last-job": [*jobs[:-1], None],
+        "omits-last-job-in-a-set": set(jobs[:-1]),
+        "omits-last-job-in-a-report": {"sent": [{"job": job} for job in jobs[:-1]]},
+        "returns-no-entries": [],
+        "returns-summary": {"inserted": len(jobs)},
+        "returns-blanks": [None for _ in jobs],
+        "returns-settled-blanks": [resolve(None) for _ in jobs],
+        "returns-blanks-in-chunks": [[None] for _ in jobs],
+        "returns-vectors": [[1, 2] for _ in jobs],
+        "returns-zeros": tuple(0 for _ in jobs),
+        "returns-one-value": ["value", *(None for _ in jobs[1:])],
+        "returns-values-but-one": ["value" for _ in jobs[1:]],
+        "returns-settled-values": [resolve(1) for _ in jobs],
+        "returns-values-in-chunks": [ids[:1], ids[1:]],
+        # Like an array of NumPy, a memory view has a `shape`.
+        "returns-typed-array": memoryview(array("f", [0] * len(jobs))),
+        "returns-values-by-id": dict.fromkeys(ids, 1),
+        "returns-values-by-job": dict.fromkeys(jobs, 1),
+        "returns-jobs-with-values": [(job, 1) for job in jobs],
     }.get(ending)
 
 
@@ -95,7 +126,7 @@ def start(client: Any, request: Json) -> Any:
         time.sleep(plan.get("workMs", 0) / 1000)
         while plan.get("ending") == "hangs" and not all(job.cancelled for job in unsettled):
             time.sleep(0.005)
-        return end(plan.get("ending", ""), [job.id for job in jobs])
+        return end(plan.get("ending", ""), jobs)
 
     async def handle_async(jobs: list[rrmq.AsyncBatchJob[Any]]) -> object:
         try:
@@ -107,7 +138,7 @@ def start(client: Any, request: Json) -> Any:
         except asyncio.CancelledError:
             # Even a handler that swallows its cancellation must not complete its jobs.
             return None
-        return end(plan.get("ending", ""), [job.id for job in jobs])
+        return end(plan.get("ending", ""), jobs)
 
     given = request["options"]
     slots = given.pop("slots", None)

@@ -5,6 +5,7 @@ import logging
 import subprocess
 import sys
 import threading
+from collections import deque
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import date
@@ -107,7 +108,7 @@ def test_a_refused_ack_keeps_the_later_jobs_of_its_key_from_completing(topic: rr
     *_, last = topic.publish_many([0, 1, 2], key="key", max_failures=3)
     with topic.start_batch(handle, by_key=True):
         topic.wait_for(last.id, timeout=TIMEOUT)
-    assert batches == [[0, 1, 2], [1, 2]]
+    assert batches == [[0, 1, 2], [1], [2]]
 
 
 def test_a_call_that_waits_for_a_deploy_holds_back_its_key(jobs: rrmq.Topic) -> None:
@@ -307,6 +308,69 @@ def test_eager_runs_each_call_in_a_batch_of_its_own(offline: rrmq.Topic, is_asyn
     with capture() as calls:
         task.enqueue(1, day=date(2027, 1, 5))
     assert (calls[0].args, calls[0].kwargs) == ((1,), {"day": date(2027, 1, 5)})
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("style", ["calls", "jobs", "in place"])
+def test_a_task_that_returns_only_some_calls_completes_none(
+    jobs: rrmq.Topic, cluster: Cluster, style: str, is_async: bool
+) -> None:
+    def add(calls: list[rrmq.Call[Reading]]) -> object:
+        if style == "in place":
+            calls.pop()
+            return calls
+        return [call if style == "calls" else call.job for call in calls[:-1]]
+
+    async def add_async(calls: list[rrmq.Call[Reading]]) -> object:
+        return add(calls)
+
+    task = jobs.batch_task(Reading, name="add")(add_async if is_async else add)
+    receipts = [task.enqueue(1), task.enqueue(2)]
+    with rrmq.start_tasks()[0]:
+        for each, relation in zip(receipts, ("including", "without"), strict=True):
+            with pytest.raises(rrmq.JobFailed, match=rf"{relation} this one.*job\.nack\(\)"):
+                jobs.wait_for(each.id, timeout=TIMEOUT)
+            cluster.wait_for_state(jobs.name, each.id, "dead")
+
+
+class Summary(NamedTuple):
+    inserted: int
+
+
+class LazyRows:
+    """Like a Django `QuerySet`, this would run a query if it were read."""
+
+    def __len__(self) -> int:
+        raise AssertionError("The rows were read.")
+
+
+@pytest.mark.parametrize(
+    ("value", "is_result"),
+    [
+        ([[0.5]], True),
+        (deque([1]), True),
+        ({"text": 1}.values(), True),
+        (LazyRows(), False),
+        ("x", False),
+        (b"x", False),
+        ((1,), True),
+        (Summary(1), False),
+    ],
+)
+def test_eager_fails_a_child_whose_task_returns_its_result(
+    client: rrmq.Client, jobs: rrmq.Topic, value: object, is_result: bool
+) -> None:
+    child = client.topic(f"{jobs.name}-children").batch_task(Reading, name="child")(lambda calls: value)
+
+    @jobs.task(name="parent")
+    def parent() -> str:
+        try:
+            return repr(parent.job.call("embed", child, 1))
+        except rrmq.StepFailed as error:
+            return str(error)
+
+    with eager():
+        assert ("job.ack(result)" if is_result else "None") in jobs.wait_for(parent.enqueue().id)
 
 
 DJANGO_PROGRAM = """

@@ -84,6 +84,9 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       }),
     );
 
+  const listReasons = (ids: readonly string[]): Promise<(string | undefined)[]> =>
+    Promise.all(ids.map(async (id) => (await topic.message(id)).history.at(-1)?.reason));
+
   describe('a batch', () => {
     it('has up to 100 jobs in their order, and does not wait by default', async () => {
       await createTopic(230);
@@ -149,6 +152,15 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       ['lists-last-as-dead', 'delayed 1'],
       ['lists-second-in-both-forms', 'completed 0'],
       ['returns-unfinished', 'dead 0'],
+      ['returns-vectors', 'completed 0'],
+      ['returns-all-jobs', 'completed 0'],
+      ['omits-first-job', 'completed 0'],
+      ['returns-no-entries', 'completed 0'],
+      ['returns-first-job', 'dead 0'],
+      ['omits-last-job', 'dead 0'],
+      ['blanks-last-job', 'dead 0'],
+      ['omits-last-job-in-a-set', 'dead 0'],
+      ['omits-last-job-in-a-report', 'dead 0'],
       ['hangs', 'delayed 1'],
     ])('after the ending "%s" are "%s"', async (ending, outcome) => {
       const ids = await createTopic(5, NO_RETRIES);
@@ -170,6 +182,28 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       expect(await topic.waitFor(acked)).toBe('result');
     });
 
+    it('say whether a handler that returns only some of them has included them', async () => {
+      const ids = await createTopic(2);
+      await start({}, () => ({ ending: 'omits-last-job' }));
+      await waitFor('dead', 2);
+      expect(await listReasons(ids)).toEqual([
+        expect.stringMatching(/including this one.*job\.nack\(\)/),
+        expect.stringMatching(/without this one.*job\.nack\(\)/),
+      ]);
+    });
+
+    it('are not acked late if their handler returns only some after an expiry', async () => {
+      const ids = await createTopic(2, { leaseMs: HOUR_MS, maxCrashes: 2 });
+      let calls = 0;
+      const { batches } = await start({ prefetch: 0 }, async () => {
+        if (++calls > 1) return {};
+        await queue.advance(HOUR_MS + 1, { waitForConsumers: false });
+        return { ending: 'omits-last-job' };
+      });
+      await waitFor('completed', ids.length);
+      expect(batches.flat()).toEqual([0, 1, 0, 1]);
+    });
+
     it('complete although another job is canceled while they run', async () => {
       const [canceled = '', ...others] = await createTopic(3);
       await start(FOREVER, async () => {
@@ -187,6 +221,68 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       await worker.stop({ timeoutMs: 0 });
       expect(await describeJobs(ids)).toEqual(['ready 0', 'ready 0', 'ready 0']);
     });
+  });
+
+  describe('the flow steps in a batch', () => {
+    /** Runs a batch of three steps and a plain job. The handler acks the first step itself. */
+    async function run(ending: Ending, key?: string): Promise<string[]> {
+      await createTopic(0);
+      await client.flows.publish(
+        ['a', 'b', 'c'].map((name, body) => ({ name, topic: topic.name, body, key })),
+      );
+      await topic.publish(3, { key });
+      let ids: string[] = [];
+      const { started } = await start({ byKey: key !== undefined }, (jobs) => {
+        ids = jobs.map(({ id }) => id);
+        return { settle: { [ids[0] ?? '']: 'ack' }, ending };
+      });
+      await started(1);
+      await waitFor('leased', 0);
+      return ids;
+    }
+
+    it.each<[Ending, string?]>([
+      ['returns-vectors'],
+      ['returns-vectors', 'one key'],
+      ['returns-zeros'],
+      ['returns-one-value'],
+      ['returns-values-but-one'],
+      ['returns-settled-values'],
+      ['returns-values-in-chunks'],
+      ['returns-typed-array'],
+      ['returns-values-by-id'],
+      ['returns-values-by-job'],
+      ['returns-jobs-with-values'],
+    ])('become dead letters if they are unsettled after the ending "%s"', async (...args) => {
+      const ids = await run(...args);
+      expect(await describeJobs(ids)).toEqual(['completed 0', 'dead 0', 'dead 0', 'completed 0']);
+      expect(await listReasons(ids.slice(1, 2))).toEqual([expect.stringContaining('job.ack(')]);
+    });
+
+    it.each<Ending>([
+      'returns-blanks',
+      'returns-settled-blanks',
+      'returns-blanks-in-chunks',
+      'returns-all-jobs',
+      'returns-no-entries',
+      'returns-summary',
+    ])('complete after the ending "%s"', async (ending) => {
+      expect(await describeJobs(await run(ending))).toEqual(Array(4).fill('completed 0'));
+    });
+  });
+
+  it('fails a parent whose children have run in a batch that returns their results', async () => {
+    await createTopic(0);
+    await client.topics.create(`${topic.name}-parents`, { retention: { maxMessages: 1 } });
+    const parents = client.topic(`${topic.name}-parents`);
+    const { name } = topic;
+    workers.push(
+      parents.consume((job) => job.callMany('embed', name, [0, 1, 2]), {
+        onError: () => undefined,
+      }),
+    );
+    await start({}, () => ({ ending: 'returns-vectors' }));
+    await expect(parents.publishAndWait(null)).rejects.toThrow('job.ack(');
   });
 
   describe('a bad job', () => {
@@ -264,6 +360,10 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       [{ 0: 'nack' }, 'throws', 'delayed 1, ready 0, ready 0, ready 0'],
       [{}, 'throws-snooze', 'delayed 0, ready 0, ready 0, ready 0'],
       [{}, 'returns-unfinished', 'dead 0, dead 0, dead 0, dead 0'],
+      [{ 1: 'ack' }, 'omits-last-job', 'dead 0, completed 0, dead 0, dead 0'],
+      [{ 3: 'ack' }, 'omits-last-job', 'completed 0, completed 0, completed 0, completed 0'],
+      [{ 1: 'nack' }, 'returns-first-job', 'completed 0, delayed 1, ready 0, ready 0'],
+      [{ 2: 'nack' }, 'returns-first-job', 'dead 0, dead 0, delayed 1, ready 0'],
     ])('after %j and the ending "%s" leaves %s', async (methods = {}, ending, outcomes) => {
       await createTopic(0, NO_RETRIES);
       const ids = await publishKeys('a', 'a', 'a', 'a');
@@ -285,6 +385,64 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       );
       await waitFor('completed', 2);
       expect(batches).toEqual([[0, 1, 2], [0], [1, 2]]);
+    });
+
+    const publishToKey = (count: number) => publishKeys(...Array<string>(count).fill('a'));
+    const failOn =
+      (bad: number): Planner =>
+      (jobs) =>
+        jobs.some(({ body }) => body === bad) ? { ending: 'throws' } : {};
+
+    it.each<[number | null, number, number[]]>([
+      [10, 24, [24, 12, 6, 3, 2, 1, 1, 1, 1, 1, 23]],
+      [4, 100, [100, 22, 5, 1, 99]],
+      [null, 24, [24, 12, 6, 3, 2, 1, 1, 1, 1, 1, 1, 1, 23]],
+    ])('shrinks during an outage, with %s attempts and %i jobs', async (limit, count, sizes) => {
+      await createTopic(0, { maxFailures: limit, ...QUICK_RETRIES });
+      const [, ...others] = await publishToKey(count);
+      let calls = 0;
+      const { batches, started } = await start({ byKey: true, maxSize: 1000 }, () =>
+        ++calls <= (limit ?? 11) ? { ending: 'throws' } : {},
+      );
+      await started(sizes.length);
+      await waitFor('leased', 0);
+      expect(batches.map(({ length }) => length)).toEqual(sizes);
+      expect(new Set(await describeJobs(others))).toEqual(new Set(['completed 0']));
+    });
+
+    it.each([
+      [10, 50, 11],
+      [10, 98, 17],
+      [4, 98, 13],
+    ])('with %i attempts isolates bad job %i of 100 in %i failures', async (limit, bad, count) => {
+      await createTopic(0, { maxFailures: limit, ...QUICK_RETRIES });
+      await publishToKey(100);
+      const { batches } = await start({ byKey: true }, failOn(bad));
+      await waitFor('completed', 99);
+      const good = batches.filter((bodies) => !bodies.includes(bad));
+      expect(good.flat()).toEqual([...Array(100).keys()].filter((body) => body !== bad));
+      expect(batches.length - good.length).toBe(count);
+    });
+
+    it('halves the jobs that have failed together, although more have arrived since', async () => {
+      await createTopic(0, QUICK_RETRIES);
+      await publishToKey(4);
+      let calls = 0;
+      const { batches } = await start({ byKey: true }, async () => {
+        if (++calls === 1) await publishToKey(60);
+        return calls <= 2 ? { ending: 'throws' } : {};
+      });
+      await waitFor('completed', 64);
+      expect(batches.map(({ length }) => length)).toEqual([4, 2, 1, 63]);
+    });
+
+    it('keeps its size if its key has no order, because all of its jobs pay alike', async () => {
+      await createTopic(0, { maxFailures: 3, keys: { concurrency: null }, ...QUICK_RETRIES });
+      await publishToKey(4);
+      let calls = 0;
+      const { batches } = await start(BY_KEY, () => (++calls === 1 ? { ending: 'throws' } : {}));
+      await waitFor('completed', 4);
+      expect(batches.map(({ length }) => length)).toEqual([4, 4]);
     });
 
     it('completes no job behind a rejection that an expired lease has voided', async () => {

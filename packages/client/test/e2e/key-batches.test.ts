@@ -124,7 +124,7 @@ describe('a batch by key', () => {
     expect(batches).toEqual(['a1 a2', 'b1']);
     gate.abort();
     await idle();
-    expect(batches.slice(2)).toEqual(['a1! a2', 'a3']);
+    expect(batches.slice(2)).toEqual(['a1!', 'a2 a3']);
   });
 
   it('fills from a trickle of jobs, and starts when it is full or its wait ends', async () => {
@@ -163,10 +163,10 @@ describe('in a batch of a key whose concurrency is 1', () => {
   };
 
   it.each<[string, (jobs: Jobs) => unknown, string[]]>([
-    ['throws', fail, ['a1! a2 a3 a4']],
-    ['acks a job and throws', (jobs) => jobs[0]?.ack().then(fail), ['a2! a3 a4']],
-    ['acks a later job and throws', (jobs) => jobs[2]?.ack().then(fail), ['a1! a2 a3 a4']],
-    ['nacks a job', (jobs) => jobs[2]?.nack(), ['a3! a4']],
+    ['throws', fail, ['a1! a2', 'a3 a4']],
+    ['acks a job and throws', (jobs) => jobs[0]?.ack().then(fail), ['a2! a3', 'a4']],
+    ['acks a later job and throws', (jobs) => jobs[2]?.ack().then(fail), ['a1! a2', 'a3 a4']],
+    ['nacks a job', (jobs) => jobs[2]?.nack(), ['a3!', 'a4']],
     ['releases a job', (jobs) => jobs[1]?.release(), ['a2 a3 a4']],
     ['snoozes', () => new Snooze(0), [FOUR]],
     ['rejects a job', (jobs) => jobs[1]?.reject(), []],
@@ -179,7 +179,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
         await jobs[1]?.nack();
         await jobs[0]?.ack();
       },
-      ['a2! a3 a4'],
+      ['a2! a3', 'a4'],
     ],
   ])('a handler that %s keeps the order', async (_, handler, retries) => {
     const { batches } = record(await createTopic(FOUR), handler);
@@ -196,7 +196,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     await until('the first job has completed', async () => (await readStats()).acked === 1);
     await queue.advance(HOUR_MS / 60);
     await idle();
-    expect(batches).toEqual([FOUR, 'a2! a3 a4']);
+    expect(batches).toEqual([FOUR, 'a2! a3', 'a4']);
   });
 
   it('the hooks report only the outcomes that count', async () => {
@@ -235,7 +235,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     const handler = (jobs: Jobs): void => jobs[1]?.publish('small', 'x'.repeat(100));
     const { batches } = record(await createTopic(FOUR), handler);
     await idle();
-    expect(batches).toEqual([FOUR, 'a2! a3 a4']);
+    expect(batches).toEqual([FOUR, 'a2! a3', 'a4']);
   });
 
   it('a canceled job does not affect the later ones', async () => {
@@ -258,7 +258,7 @@ describe('in a batch of a key whose concurrency is 1', () => {
     const schema = { '~standard': { version: 1, vendor: 'test', validate } } as const;
     const { batches } = record(client.topic<string>('jobs', { schema }));
     await idle();
-    expect([batches, (await readStats()).dead]).toEqual([['a1 a3', 'a4! a5'], 1]);
+    expect([batches, (await readStats()).dead]).toEqual([['a1 a3', 'a4!', 'a5'], 1]);
   });
 
   it.each(['rejected', 'canceled'])(

@@ -56,7 +56,29 @@ const ENDINGS = {
     { id, status: 'failed' },
     { batchItemFailures: [{ itemIdentifier: id }] },
   ],
-} satisfies Record<string, (ids: readonly string[]) => unknown>;
+  'returns-all-jobs': (_, jobs) => jobs.toReversed(),
+  'returns-first-job': (_, [first]) => first,
+  'omits-last-job': (_, jobs) => jobs.slice(0, -1),
+  'omits-first-job': (_, jobs) => jobs.slice(1),
+  'blanks-last-job': (_, jobs) => [...jobs.slice(0, -1), undefined],
+  'omits-last-job-in-a-set': (_, jobs) => new Set(jobs.slice(0, -1)),
+  'omits-last-job-in-a-report': (_, jobs) => ({ sent: jobs.slice(0, -1).map((job) => ({ job })) }),
+  'returns-no-entries': () => [],
+  'returns-summary': (ids) => ({ inserted: ids.length }),
+  'returns-blanks': (ids) => ids.map((_, at) => (at === 0 ? null : undefined)),
+  'returns-settled-blanks': (ids) => Promise.allSettled(ids.map(() => Promise.resolve())),
+  'returns-blanks-in-chunks': (ids) => ids.map(() => [undefined]),
+  'returns-vectors': (ids) => ids.map(() => [1, 2]),
+  'returns-zeros': (ids) => ids.map(() => 0),
+  'returns-one-value': (ids) => ids.map((_, at) => (at === 0 ? 'value' : undefined)),
+  'returns-values-but-one': (ids) => ids.slice(1).map(() => 'value'),
+  'returns-settled-values': (ids) => Promise.allSettled(ids.map(() => Promise.resolve(1))),
+  'returns-values-in-chunks': (ids) => [ids.slice(0, 1), ids.slice(1)],
+  'returns-typed-array': (ids) => new Float32Array(ids.length),
+  'returns-values-by-id': (ids) => Object.fromEntries(ids.map((id) => [id, 1])),
+  'returns-values-by-job': (_, jobs) => new Map(jobs.map((job) => [job, 1])),
+  'returns-jobs-with-values': (_, jobs) => jobs.map((job) => [job, 1]),
+} satisfies Record<string, (ids: readonly string[], jobs: readonly Delivery[]) => unknown>;
 
 export type Ending = keyof typeof ENDINGS;
 
@@ -122,7 +144,10 @@ class LocalHost implements BatchHost {
       await sleep(workMs);
       for (const { id, signal } of ending === 'hangs' ? jobs : [])
         if (!(id in settle || signal.aborted)) await once(signal, 'abort');
-      return ENDINGS[ending](jobs.map(({ id }) => id));
+      return ENDINGS[ending](
+        jobs.map(({ id }) => id),
+        jobs,
+      );
     };
     const { slots, isSingle = false, ...others } = options;
     const all = {

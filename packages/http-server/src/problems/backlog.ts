@@ -226,7 +226,9 @@ export function explainKey(
     return {
       cause: 'blocked-key',
       summary: `${name} is waiting to retry a failed job, which holds back ${backlog}.`,
-      advice: 'Retry the failed job now, or cancel it.',
+      // The failed job can be healthy, so canceling it could lose good work.
+      advice:
+        "Fix the cause of the job's error, and then retry the job. If it ran in a batch, the cause can be a later job of the key, which the retries isolate with smaller batches.",
       command: retryNowCommand(subject, isStep, fields.messageId),
       setting: 'backoff.maxMs',
       ...fields,

@@ -60,10 +60,27 @@ export class KeyBatches<Body> implements Batching<Body> {
 
   /** Counts the first jobs that can run together. A batch must not skip a job, because that job may run again. */
   #countStartable(response: readonly JobRecord[], nowMs: number): number {
+    const sizeMax = limitRetry(response);
     for (const [index, record] of response.entries()) {
+      if (index === sizeMax) return index;
       if (!isLeased(record) || this.#buffer.countTtlMs(record, nowMs) <= 0) return index;
       if (this.#rules.runsAlone(record)) return Math.max(index, 1);
     }
     return response.length;
   }
+}
+
+/**
+ * Returns how many jobs of a response may run together. The first job of an ordered batch pays for any
+ * bad job behind it, so each of its failures halves the batch until the bad job is left out. If that
+ * would take more attempts than the job has, the batch shrinks evenly to one job on the last attempt.
+ */
+function limitRetry(response: readonly JobRecord[]): number {
+  const [first] = response;
+  if (first?.isOrdered !== true || first.failures === 0) return Infinity;
+  const { failures, retries } = first;
+  // A job that has arrived since the first failure has missed at least one delivery.
+  const size = response.filter(({ deliveries }) => deliveries > failures).length;
+  const evenSize = Math.round(size ** Math.max(1 - failures / (retries.maxFailures - 1), 0));
+  return Math.max(Math.min(Math.ceil(size / 2 ** failures), evenSize), 1);
 }

@@ -4,14 +4,16 @@ import type { Validated, Validator } from '../../common/schema.ts';
 import { MessagingSpan, type ServerAttributes, isTracing } from '../../common/tracing.ts';
 import { Reject, UnfinishedWork, classNameOf, isSnooze } from '../../handlers/handler-errors.ts';
 import type { Delivery } from '../jobs/delivery.ts';
-import { type JobRecord, isLeased } from '../jobs/job-record.ts';
+import { type JobRecord, awaitsOutcome, isLeased } from '../jobs/job-record.ts';
 import { findBatchError } from './batch-results.ts';
+import { explainDroppedValue } from './dropped-values.ts';
 import type { Work } from './handler-run.ts';
 
 /**
  * Processes one or more jobs, and may be async. It may settle single jobs. The others complete if it
  * returns. They fail if it throws, or if it returns an error or an array that contains an error or a
- * rejected result. Any other returned value is not a result.
+ * rejected result. A returned value is never a result, so use `job.ack({ result })`. Jobs become dead
+ * letters if the handler returns only some of them, or values for children or flow steps.
  */
 export type BatchHandler<Body, Result = unknown> = (jobs: Delivery<Body, Result>[]) => unknown;
 
@@ -46,14 +48,31 @@ export function createBatchRunner<Body>(
     // Several jobs belong to several traces, so none of their spans can be the active one.
     const span = held.length === 1 ? spans?.get(first) : undefined;
     try {
-      const returned = findBatchError(await (span === undefined ? call() : span.run(call)), held);
+      const value = await (span === undefined ? call() : span.run(call));
+      const returned = findBatchError(value, held);
       if (returned !== undefined) throw returned;
+      if (value !== undefined) rejectDropped(run, value, held);
     } catch (thrown) {
       const error = held.length === 1 ? thrown : toSharedFailure(thrown);
       if (!isSnooze(error)) for (const each of spans?.values() ?? []) each.fail(error);
       throw error;
     }
   };
+}
+
+/** Rejects the jobs whose acks would drop what the handler has returned. A retry would repeat the mistake. */
+function rejectDropped<Body>(
+  run: Run<Body>,
+  value: unknown,
+  given: readonly JobRecord<Body>[],
+): void {
+  const completing = new Set(run.order?.listBeforeBreak() ?? given);
+  // After a timeout, a job can still have its lease while its failure waits for its turn.
+  const unsettled = given
+    .filter((record) => completing.has(record) && awaitsOutcome(record) && !record.isSettled)
+    .filter((record) => record.hasExpired || !record.wasAborted);
+  for (const [record, error] of explainDroppedValue(value, given, unsettled))
+    run.reject(error, record);
 }
 
 /**

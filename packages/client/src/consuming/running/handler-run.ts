@@ -50,7 +50,7 @@ type Outcome = Extract<Ending, { kind: 'returned' | 'threw' }>;
 export interface Work<Body> {
   /** Set if the handler takes batches. */
   readonly batch: BatchLimits | undefined;
-  handler(run: Pick<HandlerRun<Body>, 'records' | 'fail' | 'order'>): unknown;
+  handler(run: Pick<HandlerRun<Body>, 'records' | 'fail' | 'reject' | 'order'>): unknown;
 }
 
 /** The parts of a consumer that all of its runs share. */
@@ -157,6 +157,12 @@ export class HandlerRun<Body = unknown> {
     const note = noteBigints(record.parts.api.values, record.job.body, error);
     leases.conclude({ ...settlementOf(error, record.token, note), record }, record);
     if (!isExpected(error) && !leases.wasReported(error)) this.#parts.onError(error, record.job);
+  }
+
+  /** Rejects one job of a batch on behalf of its handler, and reports the handler's mistake. */
+  reject(error: Error, record: JobRecord<Body>): void {
+    void record.job.reject(error.message);
+    this.#parts.onError(error, record.job);
   }
 
   get #mayGetOutcome(): boolean {

@@ -66,6 +66,15 @@ export class OrderedBatch<Body> implements SettlementOrder {
     return this.#records.slice(0, this.#startableEnd).filter(mayStart);
   }
 
+  /** Lists the jobs before the first one that will run again. Only these can still complete. */
+  listBeforeBreak(): JobRecord<Body>[] {
+    const end = this.#records.findIndex((record) => {
+      const kind = record.settledAs ?? this.#held.get(record)?.item?.kind;
+      return kind === 'nack' || kind === 'release';
+    });
+    return this.#records.slice(0, end < 0 ? undefined : end);
+  }
+
   /** Resolves at once if the settlement must wait, because the handler may settle the earlier jobs next. */
   settle(record: JobRecord, item: SettleItem, onConfirmed?: () => void): Promise<void> {
     if (item.kind === 'extend' || record.wasCanceled) return this.#leases.settle(item, record);

@@ -9,6 +9,7 @@ from ..._errors import Reject
 from ..._handlers.failures import find_decider, summarize
 from ..._handlers.returned import UnfinishedWork, require_finished
 from ..middleware import unwrap
+from .dropped_values import reject_dropped
 from .job import BaseBatchJob
 
 _COLLECTIONS = (list, tuple, set, dict)
@@ -54,11 +55,17 @@ def _read_text(entry: object, name: str) -> str | None:
     return value if isinstance(value, str) else None
 
 
-def check_returned(value: object, jobs: Sequence[BaseBatchJob[Any]]) -> None:
-    """Raises if the value does not mean that the unsettled jobs are done.
+def check_returned(value: object, jobs: Sequence[BaseBatchJob[Any]], calls: Sequence[object] = ()) -> None:
+    """Raises if the unsettled jobs have failed, and rejects those whose acks would drop the value.
 
-    The entries of a list are not matched to jobs, because the handler may have sorted or grouped its jobs.
+    `jobs` are those that the handler has received. For a batch task, `calls` has the call of each one.
     """
+    _raise_failure(value, jobs)
+    reject_dropped(value, jobs, calls)
+
+
+def _raise_failure(value: object, jobs: Sequence[BaseBatchJob[Any]]) -> None:
+    """Does not match the entries of a list to jobs, because the handler may have sorted or grouped them."""
     if not isinstance(value, _COLLECTIONS):
         unwrap(require_finished(value))
         return

@@ -48,6 +48,7 @@ class KeyBatches(BatchCollector):
 
     def _measure(self) -> tuple[int, float]:
         jobs = self._list_first_response()
+        jobs = jobs[: _limit_retry(jobs)]
         lone = (at for at, each in enumerate(jobs) if self._runs_alone(each))
         return max(next(lone, len(jobs)), 1), -math.inf
 
@@ -57,3 +58,21 @@ class KeyBatches(BatchCollector):
         for _ in range(rest_count):
             self._discard(self._jobs.popleft())
         return batch
+
+
+def _limit_retry(response: Sequence[Delivery]) -> int:
+    """Returns how many jobs of a response may run together.
+
+    The first job of an ordered batch pays for any bad job behind it, so each of its failures halves the batch
+    until the bad job is left out. If that would take more attempts than the job has, the batch shrinks evenly
+    to one job on the last attempt.
+    """
+    first = response[0]
+    failures = first.attempt - 1
+    if not (first.origin.is_ordered and failures):
+        return len(response)
+    # A job that has arrived since the first failure has missed at least one delivery.
+    size = sum(each.fields.get("deliveries", 1) > failures for each in response)
+    retries = max((first.max_failures or math.inf) - 1, failures)
+    even_size: int = round(size ** (1 - failures / retries))
+    return max(min(math.ceil(math.ldexp(size, -failures)), even_size), 1)
