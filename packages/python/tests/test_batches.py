@@ -360,13 +360,15 @@ class LazyRows:
 def test_eager_fails_a_child_whose_task_returns_its_result(
     client: rrmq.Client, jobs: rrmq.Topic, value: object, is_result: bool
 ) -> None:
-    child = client.topic(f"{jobs.name}-children").batch_task(Reading, name="child")(lambda calls: value)
+    @client.topic(f"{jobs.name}-children").batch_task(Reading, name="child")
+    def child(calls: list[rrmq.Call[Reading]]) -> object:
+        return value
 
     @jobs.task(name="parent")
     def parent() -> str:
         try:
             return repr(parent.job.call("embed", child, 1))
-        except rrmq.StepFailed as error:
+        except rrmq.JobFailed as error:
             return str(error)
 
     with eager():
