@@ -74,6 +74,8 @@ def end(ending: str, jobs: list[Any]) -> object:
         "throws-snooze": rrmq.Snooze(600),
         "throws-key-snooze": rrmq.Snooze(600, scope="key"),
     }
+    if ending == "returns-an-ack":
+        return [job.ack() if job is jobs[-1] else None for job in jobs]
     if ending in errors:
         raise errors[ending]
     return {

@@ -263,6 +263,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       'returns-blanks',
       'returns-settled-blanks',
       'returns-blanks-in-chunks',
+      'returns-an-ack',
       'returns-all-jobs',
       'returns-no-entries',
       'returns-summary',

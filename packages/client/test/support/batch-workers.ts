@@ -68,6 +68,7 @@ const ENDINGS = {
   'returns-blanks': (ids) => ids.map((_, at) => (at === 0 ? null : undefined)),
   'returns-settled-blanks': (ids) => Promise.allSettled(ids.map(() => Promise.resolve())),
   'returns-blanks-in-chunks': (ids) => ids.map(() => [undefined]),
+  'returns-an-ack': (_, jobs) => jobs.map((job) => (job === jobs.at(-1) ? job.ack() : undefined)),
   'returns-vectors': (ids) => ids.map(() => [1, 2]),
   'returns-zeros': (ids) => ids.map(() => 0),
   'returns-one-value': (ids) => ids.map((_, at) => (at === 0 ? 'value' : undefined)),

@@ -34,8 +34,8 @@ export function explainDroppedValue<Each extends JobRecord>(
     return unsettled.map((record) => [record, listed.has(record.job) ? included : leftOut]);
   }
   const steps = unsettled.filter(({ job }) => job.flow !== undefined);
-  const isResult = (entry: unknown): boolean =>
-    entry !== undefined && entry !== null && !jobs.has(entry);
+  const blanks = new Set([undefined, null, ...jobs, ...given.map(({ settlement }) => settlement)]);
+  const isResult = (entry: unknown): boolean => !blanks.has(entry);
   if (steps.length === 0 || !listValues(value, given, unsettled.length).some(isResult)) return [];
   const error = new Reject(RESULTS_TEXT);
   return steps.map((record) => [record, error]);
