@@ -225,8 +225,8 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
 
   describe('the flow steps in a batch', () => {
     /** Runs a batch of three steps and a plain job. The handler acks the first step itself. */
-    async function run(ending: Ending, key?: string): Promise<string[]> {
-      await createTopic(0);
+    async function run(ending: Ending, key?: string, nacked = -1): Promise<string[]> {
+      await createTopic(0, NO_RETRIES);
       await client.flows.publish(
         ['a', 'b', 'c'].map((name, body) => ({ name, topic: topic.name, body, key })),
       );
@@ -234,7 +234,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       let ids: string[] = [];
       const { started } = await start({ byKey: key !== undefined }, (jobs) => {
         ids = jobs.map(({ id }) => id);
-        return { settle: { [ids[0] ?? '']: 'ack' }, ending };
+        return { settle: { [ids[0] ?? '']: 'ack', [ids[nacked] ?? '']: 'nack' }, ending };
       });
       await started(1);
       await waitFor('leased', 0);
@@ -258,6 +258,17 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       expect(await describeJobs(ids)).toEqual(['completed 0', 'dead 0', 'dead 0', 'completed 0']);
       expect(await listReasons(ids.slice(1, 2))).toEqual([expect.stringContaining('job.ack(')]);
     });
+
+    it.each([
+      [undefined, 'completed 0'],
+      ['one key', 'ready 0'],
+    ])(
+      'become dead letters if the values omit a failed job, with the key %s',
+      async (key, last) => {
+        const ids = await run('returns-values-but-one', key, 2);
+        expect(await describeJobs(ids)).toEqual(['completed 0', 'dead 0', 'delayed 1', last]);
+      },
+    );
 
     it.each<Ending>([
       'returns-blanks',

@@ -83,8 +83,9 @@ function listValues(
       Object.hasOwn(Object(value) as object, id) ? propertyOf(value, id) : undefined,
     );
   const entries = Array.from(value as Iterable<unknown>, unwrap);
+  // The handler may have left out any of the jobs that will not complete with its return.
   const fits = ({ length }: readonly unknown[]): boolean =>
-    length === given.length || length === unsettledCount;
+    length >= unsettledCount && length <= given.length;
   // The handler may have returned one list for each chunk of jobs.
   const joined = entries.every(Array.isArray) ? entries.flat() : [];
   if (fits(joined)) return joined.map(unwrap);

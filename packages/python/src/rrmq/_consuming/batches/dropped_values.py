@@ -107,7 +107,8 @@ def _find_ids(value: object, wanted: Collection[int]) -> set[int]:
 
 def _list_values(value: object, jobs: Jobs, own: Container[int], unsettled_count: int) -> Sequence[object]:
     """Returns the values of a list with one entry for each job, or of a dict from jobs or their IDs."""
-    counts = (len(jobs), unsettled_count)
+    # The handler may have left out any of the jobs that will not complete with its return.
+    counts = range(unsettled_count, len(jobs) + 1)
     if isinstance(value, dict):
         ids = {job.id for job in jobs}
         return [_unwrap(each) for key, each in value.items() if key in ids or id(key) in own]
