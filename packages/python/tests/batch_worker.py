@@ -115,6 +115,7 @@ def end(ending: str, jobs: list[Any]) -> object:
         "returns-values-in-chunks": [ids[:1], ids[1:]],
         # Like an array of NumPy, a memory view has a `shape`.
         "returns-typed-array": memoryview(array("f", [0] * len(jobs))),
+        "returns-typed-chunks": [memoryview(array("f", [0] * size)) for size in (1, len(jobs) - 1)],
         "returns-values-by-id": dict.fromkeys(ids, 1),
         "returns-values-by-job": dict.fromkeys(jobs, 1),
         "returns-jobs-with-values": [(job, 1) for job in jobs],

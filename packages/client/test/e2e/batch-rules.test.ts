@@ -250,6 +250,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       ['returns-settled-values'],
       ['returns-values-in-chunks'],
       ['returns-typed-array'],
+      ['returns-typed-chunks'],
       ['returns-values-by-id'],
       ['returns-values-by-job'],
       ['returns-jobs-with-values'],

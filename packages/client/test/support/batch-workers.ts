@@ -76,6 +76,7 @@ const ENDINGS = {
   'returns-settled-values': (ids) => Promise.allSettled(ids.map(() => Promise.resolve(1))),
   'returns-values-in-chunks': (ids) => [ids.slice(0, 1), ids.slice(1)],
   'returns-typed-array': (ids) => new Float32Array(ids.length),
+  'returns-typed-chunks': (ids) => [new Float32Array(1), new Float32Array(ids.length - 1)],
   'returns-values-by-id': (ids) => Object.fromEntries(ids.map((id) => [id, 1])),
   'returns-values-by-job': (_, jobs) => new Map(jobs.map((job) => [job, 1])),
   'returns-jobs-with-values': (_, jobs) => jobs.map((job) => [job, 1]),

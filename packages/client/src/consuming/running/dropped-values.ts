@@ -76,21 +76,25 @@ function listValues(
     const map = value as Map<unknown, unknown>;
     return given.map(({ job }) => map.get(job.id) ?? map.get(job));
   }
-  // A `Buffer` is one value, but any other typed array is a list of numbers.
-  const isNumbers = ArrayBuffer.isView(value) && !isInstanceOf('Uint8Array', value);
-  if (!Array.isArray(value) && !isNumbers && !isInstanceOf('Set', value))
+  if (!isList(value))
     return given.map(({ job: { id } }) =>
       Object.hasOwn(Object(value) as object, id) ? propertyOf(value, id) : undefined,
     );
-  const entries = Array.from(value as Iterable<unknown>, unwrap);
+  const entries = Array.from(value, unwrap);
   // The handler may have left out any of the jobs that will not complete with its return.
   const fits = ({ length }: readonly unknown[]): boolean =>
     length >= unsettledCount && length <= given.length;
   // The handler may have returned one list for each chunk of jobs.
-  const joined = entries.every(Array.isArray) ? entries.flat() : [];
+  const joined = entries.every(isList) ? entries.flatMap((chunk) => Array.from(chunk)) : [];
   if (fits(joined)) return joined.map(unwrap);
   return fits(entries) ? entries : [];
 }
+
+/** A `Buffer` is one value, but any other typed array is a list of numbers. */
+const isList = (value: unknown): value is Iterable<unknown> =>
+  Array.isArray(value) ||
+  isInstanceOf('Set', value) ||
+  (ArrayBuffer.isView(value) && !isInstanceOf('Uint8Array', value));
 
 /** Returns the value inside a result of `Promise.allSettled`. */
 const unwrap = (entry: unknown): unknown =>

@@ -112,16 +112,23 @@ def _list_values(value: object, jobs: Jobs, own: Container[int], unsettled_count
     if isinstance(value, dict):
         ids = {job.id for job in jobs}
         return [_unwrap(each) for key, each in value.items() if key in ids or id(key) in own]
-    if not isinstance(value, _LISTS):
-        # The arrays of NumPy, PyTorch and pandas state their number of rows in `shape`.
-        shape = getattr(value, "shape", None) if hasattr(type(value), "shape") else None
-        return [value] if isinstance(shape, tuple) and shape and shape[0] in counts else ()
-    if hasattr(value, "_fields"):
-        # A named tuple is one record, such as a summary of the batch.
-        return ()
-    entries = [_unwrap(each) for each in value]
+    entries = _list_entries(value, len(jobs)) or ()
     # The handler may have returned one list for each chunk of jobs.
-    chunks = [each for each in entries if isinstance(each, list | tuple)]
+    chunks = [chunk for each in entries if (chunk := _list_entries(each, len(jobs))) is not None]
     if len(chunks) == len(entries) and sum(map(len, chunks)) in counts:
-        return [_unwrap(each) for chunk in chunks for each in chunk]
+        return [each for chunk in chunks for each in chunk]
     return entries if len(entries) in counts else ()
+
+
+def _list_entries(value: object, count_max: int) -> Sequence[object] | None:
+    """Returns the entries of a list, unless the value is something else or has too many."""
+    if isinstance(value, _LISTS):
+        # A named tuple is one record, such as a summary of the batch.
+        is_list = not hasattr(value, "_fields") and len(value) <= count_max
+        return [_unwrap(each) for each in value] if is_list else None
+    # The arrays of NumPy, PyTorch and pandas state their number of rows in `shape`.
+    shape = getattr(value, "shape", None) if hasattr(type(value), "shape") else None
+    if isinstance(shape, tuple) and shape and shape[0] in range(count_max + 1):
+        # Only the number of rows matters, so the rows are not read.
+        return [True] * shape[0]
+    return None
