@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { JobCalls } from './support/job-calls.ts';
+import { JobCalls, type Json } from './support/job-calls.ts';
 
 const PATH = 'topics/orders/messages';
 const SKIP = { Prefer: 'dead-duplicates=skip' };
@@ -37,6 +37,23 @@ describe('the duplicate of a dead letter', () => {
     ]);
     await t.redrive();
     expect(await t.ok('POST', PATH, { messages }, head)).toEqual(first);
+  });
+
+  it.each([
+    ['has died again after a redrive', {}],
+    ['is in a dead-letter topic', { deadLetterTo: { topic: 'failed' } }],
+  ])('has the time of the first publish if the job %s', async (_, settings) => {
+    await using t = await JobCalls.start(settings);
+    const [first] = (await t.publish({ dedupId: 'a' }))['messages'] as Json[];
+    await t.advance(1000);
+    await t.settle('reject', await t.lease());
+    if (!('deadLetterTo' in settings)) {
+      await t.redrive();
+      await t.settle('reject', await t.lease());
+    }
+    expect((await t.ok('POST', PATH, { body: 'a', dedupId: 'a' }, SKIP))['messages']).toMatchObject(
+      [{ deadLetter: '1-1', publishedAt: first?.['publishedAt'] }],
+    );
   });
 
   it('is counted in the response to an NDJSON upload', async () => {

@@ -216,20 +216,14 @@ export class Batch {
       throw error;
     }
     if (rows[0] !== undefined && receipt?.deadLetter !== undefined)
-      await this.#checkDeadLetter(rows[0], receipt);
+      this.#checkDeadLetter(rows[0], receipt);
     return true;
   }
 
   /** Throws unless the dead letter that has the ID of a row is the job that an earlier attempt has published for it. */
-  async #checkDeadLetter(row: Row, { deadLetter, publishedAt }: PublishReceipt): Promise<void> {
-    const sentAtMs = this.#sentAtMs.get(row);
-    if (sentAtMs !== undefined) {
-      const isOwnJob =
-        publishedAt === undefined
-          ? await this.#isInTopic(row, sentAtMs)
-          : Date.parse(publishedAt) >= sentAtMs;
-      if (isOwnJob) return;
-    }
+  #checkDeadLetter(row: Row, { deadLetter, publishedAt }: PublishReceipt): void {
+    const sentAtMs = this.#sentAtMs.get(row) ?? Infinity;
+    if (publishedAt !== undefined && Date.parse(publishedAt) >= sentAtMs) return;
     const text = `The dead letter "${deadLetter}" has the same deduplication ID. Delete either that job or the row.`;
     throw Object.assign(new Error(text), { code: 'duplicate-of-dead-letter' });
   }

@@ -357,6 +357,20 @@ async function publishWithoutDeleting(): Promise<void> {
     expect(await listBodies()).toEqual([1]);
   });
 
+  it('recognizes its own job in a dead-letter topic with a token that may only publish', async () => {
+    await client.topics.create(`${topic}-failed`);
+    await client.topics.put(topic, { deadLetterTo: { topic: `${topic}-failed` } });
+    const { token } = await client.tokens.create({ name: topic, scopes: [`publish:${topic}`] });
+    await using scoped = connect(embedded.queue.url, { token });
+    await enqueue(pool, topic, 'dead', { dedupId: 'mine', key: 'k' });
+    await publishWithoutDeleting();
+    await (await client.topic(topic).receive())[0]?.reject();
+    await enqueue(pool, topic, 'later', { key: 'k' });
+    await using _ = await relay({ client: scoped });
+    await untilLeft(0);
+    expect(await listBodies()).toEqual(['later']);
+  });
+
   it('holds back only the key of a locked row, and resumes the key when the row is deleted', async () => {
     for (const body of ['a1', 'a2', 'b1'])
       await enqueue(pool, topic, body, { key: body.charAt(0) });

@@ -132,8 +132,13 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
   }
   const repeated = new Map(result.repeated.map((each) => [each.position, each]));
   const isSameTopic = queue.topic(topic)?.number === result.topicNumber;
-  const findOriginal = (sequence: number) =>
-    isSameTopic ? queue.message(topic, sequence) : undefined;
+  const findPublishTime = (sequence: number, isDead = false): number | undefined => {
+    if (!isSameTopic) return undefined;
+    if (!isDead) return queue.message(topic, sequence)?.message.publishedAt;
+    // A dead letter may have been moved or redriven. The outbox needs its time to recognize the job of an earlier attempt.
+    const message = queue.jobs.find({ topicNumber: result.topicNumber, sequence })?.peeked.message;
+    return message?.job?.links?.publishedAt ?? message?.publishedAt;
+  };
   const ranges: Range[] = [];
   let next = firstSequence;
   for (let position = 0; position < count; position += 1) {
@@ -141,7 +146,7 @@ function rangesOf(result: Published, { topic, queue, count, at }: PublishDetails
     const sequence = first?.sequence ?? next;
     if (first === undefined) next += 1;
     const duplicate = isRepeated || first !== undefined;
-    const publishedAt = duplicate ? findOriginal(sequence)?.message.publishedAt : at;
+    const publishedAt = duplicate ? findPublishTime(sequence, first?.isDead) : at;
     const last = ranges.at(-1);
     if (
       last !== undefined &&
