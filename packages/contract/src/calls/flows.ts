@@ -70,7 +70,7 @@ export const publishFlowBodySchema = strictObject({
   ],
   dedupId: [
     dedupId[0],
-    "Publishing another flow with this ID returns the first flow. The ID belongs to the topic of the first step. It is reserved for that topic's `dedupMs`, and for as long as the flow has live or dead steps.",
+    "Publishing another flow with this ID returns the first flow, or fails with `duplicate-of-dead-letter` if that flow has failed and has dead letters. The ID belongs to the topic of the first step. It is reserved for that topic's `dedupMs`, and for as long as the flow has live or dead steps.",
   ],
   retentionMs: [
     wholeNumber(0, FLOW_RETENTION_MS_MAX).exactOptional(),
