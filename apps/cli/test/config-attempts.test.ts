@@ -50,3 +50,15 @@ it('keeps the attempts of tasks through an upgrade, an export and an apply', asy
   await apply(fresh, { topics: { ten: {}, unset: { maxFailures: 10 } } });
   expect(await readAll(fresh)).toEqual([once, ten, once, ten]);
 });
+
+it('reports that `topic set` gives tasks the ten attempts of a handler', async () => {
+  await using nodes = await RealNodes.start(1);
+  await nodes.client.topics.create('billing');
+  const set = async (value: string): Promise<string> =>
+    (await nodes.run(['topic', 'set', 'billing', '--max-failures', value])).out;
+  expect(await set('10')).toBe('max failures\t10 (default) → 10\n');
+  expect(await set('10')).toBe('');
+  expect(await set('default')).toBe('max failures\t10 → 10 (default)\n');
+  await readTaskLimits(nodes, 'billing');
+  expect(await set('10')).toBe('max failures\t1 → 10\n');
+});

@@ -13,6 +13,7 @@ import { type DestroyOptions, addPurge, confirm } from '../bulk/purge.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from '../monitor/diagnosis.ts';
 import { fetchSummary, problemsText, tryProblems } from '../monitor/problems.ts';
 import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './subscriptions.ts';
+import { limitSourceFacts } from './topic-attempts.ts';
 import { addDelete } from './topic-delete.ts';
 import { buildLimitPatch, collectKeys } from './topic-limits.ts';
 import { LOSSES_QUESTION, findLosses } from './topic-losses.ts';
@@ -337,7 +338,10 @@ Examples:
       if (losses.length > 0 && !dryRun && !yes) await confirm(io, LOSSES_QUESTION);
       const after = dryRun ? preview : await client.topics.update(name, patch, request);
       const inherited = output.wording({ table: 'same as other keys', plain: 'as all keys' });
-      const changed = changeFacts(before.settings, after.settings, inherited);
+      const changed = [
+        ...limitSourceFacts(before, after),
+        ...changeFacts(before.settings, after.settings, inherited),
+      ];
       if (changed.length > 0 || !output.isTable) {
         await output.facts(after, ['topic', name], changed);
       }
