@@ -62,3 +62,12 @@ it('reports that `topic set` gives tasks the ten attempts of a handler', async (
   await readTaskLimits(nodes, 'billing');
   expect(await set('10')).toBe('max failures\t1 → 10\n');
 });
+
+it('says in `topic show` why a topic of tasks has one attempt', async () => {
+  await using nodes = await RealNodes.start(1);
+  await nodes.client.topics.create('billing');
+  const show = async (): Promise<string> => (await nodes.run(['topic', 'show', 'billing'])).out;
+  expect(await show()).not.toContain('runs tasks');
+  await readTaskLimits(nodes, 'billing');
+  expect(await show()).toMatch(/max failures\t1\n.*runs tasks\tyes, so the default/s);
+});

@@ -14,3 +14,9 @@ export function limitSourceFacts(before: TopicInfo, after: TopicInfo): Facts {
   if (isSet(before) === isSet(after)) return [];
   return [['max failures', `${describe(before)} → ${describe(after)}`]];
 }
+
+/** Explains why a topic allows only one attempt, although nobody has asked for that. */
+export const taskFacts = (topic: TopicInfo): Facts =>
+  topic.runsTasks && !isSet(topic)
+    ? [['runs tasks', 'yes, so the default of max failures is 1']]
+    : [];

@@ -13,7 +13,7 @@ import { type DestroyOptions, addPurge, confirm } from '../bulk/purge.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from '../monitor/diagnosis.ts';
 import { fetchSummary, problemsText, tryProblems } from '../monitor/problems.ts';
 import { addSubscriptionCommands, subscriptionFacts, subscriptionsOf } from './subscriptions.ts';
-import { limitSourceFacts } from './topic-attempts.ts';
+import { limitSourceFacts, taskFacts } from './topic-attempts.ts';
 import { addDelete } from './topic-delete.ts';
 import { buildLimitPatch, collectKeys } from './topic-limits.ts';
 import { LOSSES_QUESTION, findLosses } from './topic-losses.ts';
@@ -139,6 +139,7 @@ Examples:
         [
           ...countFacts(info, output),
           ...settingFacts(info.settings),
+          ...taskFacts(info),
           ...subscriptionFacts(name, subscriptions, output),
           ...(output.isTable ? [] : diagnosisFacts(diagnosis)),
         ],
