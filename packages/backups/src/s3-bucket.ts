@@ -6,7 +6,7 @@ import type { HttpResponse } from '@smithy/core/protocols';
 import { isThrottlingError, isTransientError } from '@smithy/core/retry';
 import { LocationError, type LocationErrorOptions, STALL_MS } from './location.ts';
 import { requireResults } from './s3-results.ts';
-import { type S3Options, createClient } from './s3-settings.ts';
+import { type S3Options, createClient, hasContainerRole } from './s3-settings.ts';
 import { ConnectionError } from './s3-transport.ts';
 
 const DETAIL_LENGTH_MAX = 300;
@@ -137,9 +137,6 @@ function canPass(error: SdkError): boolean {
     status >= 500 || status === 408 || isThrottlingError(classified) || isTransientError(classified)
   );
 }
-
-const hasContainerRole = (): boolean =>
-  ['FULL', 'RELATIVE'].some((kind) => process.env[`AWS_CONTAINER_CREDENTIALS_${kind}_URI`]);
 
 /**
  * Returns whether the metadata service may have caused an error. That service is the SDK's last source of credentials,

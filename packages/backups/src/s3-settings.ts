@@ -79,13 +79,19 @@ function preferPathStyle({ config }: S3Client, forced: string | undefined): void
   };
 }
 
+export const hasContainerRole = (): boolean =>
+  ['FULL', 'RELATIVE'].some((kind) => process.env[`AWS_CONTAINER_CREDENTIALS_${kind}_URI`]);
+
 /** Prefers an access key to `AWS_PROFILE`, as the AWS CLI does. */
 function chooseCredentials(read: ReadVariable): NonNullable<S3ClientConfig['credentials']> {
   const accessKeyId = read('AWS_ACCESS_KEY_ID');
   const secretAccessKey = read('AWS_SECRET_ACCESS_KEY');
-  // The SDK would otherwise read the profiles once per process, and miss a rotated key.
-  if (accessKeyId === undefined && secretAccessKey === undefined)
-    return defaultProvider({ ignoreCache: true, timeout: ROLE_TIMEOUT_MS, logger });
+  if (accessKeyId === undefined && secretAccessKey === undefined) {
+    // For a container role, the SDK also waits this long before each retry.
+    const patience = hasContainerRole() ? {} : { timeout: ROLE_TIMEOUT_MS };
+    // The SDK would otherwise read the profiles once per process, and miss a rotated key.
+    return defaultProvider({ ignoreCache: true, ...patience, logger });
+  }
   if (accessKeyId === undefined || secretAccessKey === undefined)
     throw new LocationError('Set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither.');
   const sessionToken = read('AWS_SESSION_TOKEN');

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { until } from '@rrmq/test-support/until';
 import { type S3Options, openS3Folder } from '../src/index.ts';
@@ -136,6 +136,22 @@ describe('a container role', () => {
       message: expect.stringContaining('no credentials are available'),
       isTransient: true,
     });
+  });
+
+  it('is asked again after a second', async () => {
+    let requests = 0;
+    using store = await startStore((_, response) => {
+      requests += 1;
+      const Expiration = new Date(Date.now() + HOUR_MS).toISOString();
+      const role = { AccessKeyId: 'role', SecretAccessKey: 'hush', Token: 'token', Expiration };
+      response.writeHead(requests === 1 ? 500 : 200).end(JSON.stringify(role));
+    });
+    process.env['AWS_CONTAINER_CREDENTIALS_FULL_URI'] = `${store.url}/source`;
+    using timers = jest.spyOn(globalThis, 'setTimeout');
+    await (await store.open()).list('');
+    const delays = timers.mock.calls.map(([, delayMs]) => delayMs);
+    expect(delays).toContain(1000);
+    expect(delays).not.toContain(5000);
   });
 
   it('does not delay a shutdown', async () => {
