@@ -90,6 +90,20 @@ describe('a restore', () => {
     expect([countReady(t), findSchedule(t)?.nextAt]).toEqual([ready, undefined]);
   });
 
+  it.each([
+    { isRunManually: false, skipped: ['s'] },
+    { isRunManually: true, skipped: [] },
+  ])('names a one-off schedule whose run was refused: %j', async ({ isRunManually, skipped }) => {
+    await using t = await restore(2 * HOUR_MS, async (source) => {
+      await puttingOneOff(true)(source);
+      await source.ok('POST', 'topics/orders/pause', { publishing: true });
+    });
+    expect(findSchedule(t)?.counts).toMatchObject({ published: 0, refused: 1 });
+    await t.ok('POST', 'topics/orders/resume', { publishing: true });
+    if (isRunManually) await t.ok('POST', 'schedules/s/run');
+    expect(await t.ok('POST', 'backup/resume')).toMatchObject({ skipped });
+  });
+
   it('makes up more runs than fit in one entry', async () => {
     const message = { body: 'x'.repeat(1000) };
     const limits = { ...INITIAL_BUDGET, bytes: 65_536 };

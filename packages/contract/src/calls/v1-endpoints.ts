@@ -51,7 +51,7 @@ const resumedSchema = object({
   schedules: [integer, 'Number of schedules that this request resumed.'],
   skipped: [
     z.array(anyString),
-    'Names of the one-time schedules among them whose overdue run this request did not publish, for example because of `catchUp: false`. They run only if you run them manually.',
+    'Names of the one-time schedules among them whose overdue run was not published, for example because of `catchUp: false` or a full topic. They run only if you run them manually.',
   ],
 });
 
