@@ -45,7 +45,8 @@ export class OperatorShell implements Disposable {
   /** Resolves to the output of a script, and rejects with that output as soon as a command fails. */
   async run(script: string, variables: Readonly<Record<string, string>> = {}): Promise<string> {
     const PATH = [this.folder.file('bin'), process.env['PATH']].join(delimiter);
-    const env = { PATH, TMPDIR: this.folder.path, ...variables };
+    // A command that lacks its credentials must fail instead of asking the metadata service.
+    const env = { PATH, TMPDIR: this.folder.path, AWS_EC2_METADATA_DISABLED: 'true', ...variables };
     const options = { cwd: this.folder.path, env, detached: true, timeout: 2 * PATIENCE_MS };
     const child = spawn('bash', ['--norc', '-o', 'pipefail', '-ec', script], options);
     if (child.pid !== undefined) this.#groups.push(child.pid);
