@@ -80,6 +80,27 @@ describe('apply --prune', () => {
     expect(kept).toEqual(['parked', 'runs', 'source', 'subscriber']);
   });
 
+  it('keeps the topics of subscriptions that its token cannot see', async () => {
+    const { client } = real;
+    await client.topics.ensure(['other', 'own.source', 'own.subscriber', 'own.jobs']);
+    await client.topics.subscribe('other', 'own.source');
+    await client.topics.subscribe('own.subscriber', 'other');
+    const { token } = await client.tokens.create({ name: 'ci', scopes: ['manage:own.*'] });
+    const result = await real.run(['apply', '-f', '-', '--prune', '--yes'], {
+      stdin: [JSON.stringify({ topics: { 'own.jobs': {} } })],
+      env: { RRMQ_TOKEN: token },
+    });
+    const err = [
+      'Left alone: topic "own.source", which is still in use.\n',
+      'Left alone: topic "own.subscriber", which is still in use.\n',
+    ].join('');
+    expect(result).toEqual({ ...unchanged, err });
+    expect(await client.topics.subscriptions('other')).toMatchObject({
+      sources: [{ source: 'own.source' }],
+      subscribers: [{ topic: 'own.subscriber' }],
+    });
+  });
+
   it('deletes what a file has adopted, which keeps its next run', async () => {
     await storeWithSdk();
     const { nextAt } = await real.client.schedules.get('s');

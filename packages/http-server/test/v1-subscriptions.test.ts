@@ -135,8 +135,14 @@ describe('subscriptions', () => {
     expect(await refusal(node.call('PUT', PATH, {}, own))).toEqual([403, 'forbidden']);
     const both = await bearerOf(node, 'manage:a/b', 'publish:a/b', 'receive:orders');
     expect((await node.call('PUT', PATH, {}, both)).status).toBe(201);
-    const { text } = await node.call('GET', '/v1/topics/a%2Fb/subscriptions', undefined, own);
-    expect(json(text)).toEqual({ sources: [], subscribers: [] });
+    const list = async (bearer: typeof own) =>
+      json((await node.call('GET', '/v1/topics/a%2Fb/subscriptions', undefined, bearer)).text);
+    expect(await list(own)).toEqual({ sources: [], subscribers: [], incomplete: true });
+    expect(await list(await bearerOf(node, 'publish:a/b'))).toEqual({
+      sources: [],
+      subscribers: [],
+    });
+    expect(await list(both)).not.toHaveProperty('incomplete');
   });
 
   it.each([

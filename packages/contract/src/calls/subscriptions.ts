@@ -110,6 +110,10 @@ export type SubscriptionBody = z.infer<typeof subscriptionSchema>;
 const subscriptionsSchema = object({
   sources: [z.array(subscriptionSchema), 'Subscriptions that copy messages into this topic.'],
   subscribers: [z.array(subscriptionSchema), 'Subscriptions that copy messages from this topic.'],
+  incomplete: [
+    anyBoolean.exactOptional(),
+    'Present and `true` if your token may manage this topic, and the lists omit a subscription because the token has no scope on its other topic.',
+  ],
 });
 
 export type SubscriptionsBody = z.infer<typeof subscriptionsSchema>;

@@ -31,6 +31,8 @@ export function planPruning(wanted: Resources, current: Resources): Pruning {
   const needed = new Set([
     ...foreign.flatMap(listNeededTopics),
     ...listHookTopics(wanted, current),
+    // A subscription that the token cannot see is in none of the files that it applies.
+    ...others.filter(({ hasHiddenSubscriptions }) => hasHiddenSubscriptions).map(labelOf),
   ]);
   // A topic that stays keeps its settings, so it still needs the topics that get its dead letters.
   for (const label of needed) {

@@ -35,6 +35,8 @@ export type Resource = Identity & {
   readonly isPeriodic?: boolean;
   /** Whether this is a topic whose file omits `keys.exceptions`, so that it keeps the limits of single keys. */
   readonly keepsKeyLimits?: boolean;
+  /** Whether this is a topic with subscriptions that the token cannot see. */
+  readonly hasHiddenSubscriptions?: boolean;
   /** The paths of the fields that the cluster reports and this release does not know. `fields` lacks them. */
   readonly unknownPaths?: readonly string[];
 };
