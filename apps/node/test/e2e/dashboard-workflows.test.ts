@@ -217,6 +217,23 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     expect(tab.errors).toEqual([]);
   });
 
+  it('removes the options of a subscription whose fields are cleared, and keeps the others', async () => {
+    for (const topic of ['news', 'feed', 'parked']) await v1(url, 'PUT', `topics/${topic}`, {});
+    const kept = { whenFull: 'dead-letter', recordSource: true, managed: true };
+    const cleared = { filter: { a: '1' }, match: { body: { id: [1] } }, deadLetterTo: 'parked' };
+    await v1(url, 'PUT', 'topics/feed/subscriptions/news', { ...kept, ...cleared });
+    await using tab = await open('topics/feed');
+    await tab.press('Edit subscription from news to feed');
+    await tab.enter({ Filter: '', Patterns: '', 'Dead-letter topic': '' });
+    await tab.confirm('Save');
+    await tab.sees('Subscription updated.');
+    const identity = { topic: 'feed', source: 'news', etag: expect.any(String), copied: 0 };
+    expect(JSON.parse(await textAt('topics/feed/subscriptions'))).toEqual({
+      sources: [{ ...identity, ...kept, filter: {} }],
+      subscribers: [],
+    });
+  });
+
   it('adds a subscription, edits it from the source topic, and removes it', async () => {
     await Promise.all(['sales', 'mails'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
     await using tab = await open('topics/mails');
