@@ -1,5 +1,5 @@
 // For random families of dead jobs in topics that fill up, the dry run of a redrive, its result and two listings must agree.
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { type BulkStep, type BulkTotals, runBulkSteps } from '@rrmq/contract/internal';
 import { SimRandom } from '@rrmq/raft/testing';
 import { JobCalls } from './support/job-calls.ts';
@@ -75,6 +75,23 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
   },
 );
 
+/** Creates 150 dead parents that have one dead child each. */
+async function createDeadPairs(t: JobCalls, parents: string, children: string): Promise<void> {
+  async function receive(topic: string): Promise<string[]> {
+    const { messages } = await t.ok('POST', `topics/${topic}/receive`, { max: 150, waitMs: 0 });
+    return (messages as { token: string }[]).map(({ token }) => token);
+  }
+  const messages = Array.from({ length: 150 }, (_, body) => ({ body }));
+  await t.ok('POST', `topics/${parents}/messages`, { messages });
+  const tokens = await receive(parents);
+  for (const token of tokens) {
+    const steps = [{ name: 'child', kind: 'call', message: { topic: children, body: token } }];
+    await t.ok('POST', `topics/${parents}/steps`, { token, steps });
+  }
+  await t.ok('POST', `topics/${parents}/reject`, { tokens });
+  await t.ok('POST', `topics/${children}/reject`, { tokens: await receive(children) });
+}
+
 it.each([
   { parents: 'orders', children: 'mails', room: { orders: 1, mails: 1000 }, changed: 151 },
   { parents: 'orders', children: 'mails', room: { orders: 120, mails: 125 }, changed: 245 },
@@ -84,19 +101,7 @@ it.each([
   'previews several steps with parents in $parents, children in $children and the room $room',
   async ({ parents, children, room, changed }) => {
     await using t = await JobCalls.start({ leaseMs: 3_600_000 }, { cascadeWaitMsMax: Infinity });
-    async function receive(topic: string): Promise<string[]> {
-      const { messages } = await t.ok('POST', `topics/${topic}/receive`, { max: 150, waitMs: 0 });
-      return (messages as { token: string }[]).map(({ token }) => token);
-    }
-    const messages = Array.from({ length: 150 }, (_, body) => ({ body }));
-    await t.ok('POST', `topics/${parents}/messages`, { messages });
-    const tokens = await receive(parents);
-    for (const token of tokens) {
-      const steps = [{ name: 'child', kind: 'call', message: { topic: children, body: token } }];
-      await t.ok('POST', `topics/${parents}/steps`, { token, steps });
-    }
-    await t.ok('POST', `topics/${parents}/reject`, { tokens });
-    await t.ok('POST', `topics/${children}/reject`, { tokens: await receive(children) });
+    await createDeadPairs(t, parents, children);
     for (const [topic, maxMessages] of Object.entries(room))
       await t.ok('PATCH', `topics/${topic}`, { limits: { maxMessages } });
     await t.advance(1000);
@@ -104,3 +109,24 @@ it.each([
     expect(await checkRedrive(t)).toMatchObject({ matched: 300, changed });
   },
 );
+
+/** Starts a node whose dead children in `orders` come before their dead parents in `mails`. Both topics are full. */
+async function startFull(): Promise<JobCalls> {
+  const t = await JobCalls.start({ leaseMs: 3_600_000 }, { cascadeWaitMsMax: Infinity });
+  await createDeadPairs(t, 'mails', 'orders');
+  for (const topic of ['orders', 'mails']) {
+    await t.ok('PATCH', `topics/${topic}`, { limits: { maxMessages: 1 } });
+    await t.ok('POST', `topics/${topic}/messages`, { messages: [{ body: topic }] });
+  }
+  await t.advance(1000);
+  return t;
+}
+
+it('previews a topic that is full already in large steps', async () => {
+  await using t = await startFull();
+  const body = { ...REDRIVE, filter: { since: new Date(0).toISOString() } };
+  using clock = jest.spyOn(performance, 'now');
+  clock.mockReturnValue(performance.now());
+  const step = await t.ok('POST', 'topics/mails/bulk?dryRun=true', body);
+  expect(step).toMatchObject({ matched: 150, wouldChange: 0, nextCursor: null });
+});

@@ -55,6 +55,11 @@ export class Admission {
       : Math.max(maxMessages - this.#stored.count - this.admitted.count, 0);
   }
 
+  /** Whether the topic can still fill up. */
+  get hasLimitedRoom(): boolean {
+    return canFillUp(this.#target) && this.room > 0;
+  }
+
   /** Counts a body of `size` bytes toward the limits, unless the topic would refuse it. */
   admit(size: number): Refusal | undefined {
     const refusal = this.check(size);

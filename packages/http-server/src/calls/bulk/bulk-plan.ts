@@ -11,7 +11,7 @@ import { narrow } from '../../selecting/filters.ts';
 import { parkedFilter } from '../../selecting/parked-jobs.ts';
 import { type Scan, stillExists } from '../../selecting/scanning.ts';
 import { Selection } from '../../selecting/selection.ts';
-import { Admission, NOTHING_ADMITTED, canFillUp } from './admission.ts';
+import { Admission, NOTHING_ADMITTED } from './admission.ts';
 import type { BulkCursor } from './bulk-cursor.ts';
 import { type Forecast, Forecaster } from './bulk-forecast.ts';
 import { type BulkRequest, BulkScope, findHolders, nextHolderCursor } from './bulk-scope.ts';
@@ -39,10 +39,7 @@ export function* planCommand(
   const { body, isDryRun } = request;
   const { scope, holder, selection } = yield* select(call, request, topic, cursor);
   const { messages } = selection;
-  const target = queue.topic(body.to ?? topic.name) ?? topic;
-  const admission = isDryRun
-    ? new Admission(queue, target, cursor.admitted, cursor.ledger.growth.get(target.number))
-    : new Admission(queue, target);
+  const admission = createAdmission(queue, request, topic, cursor);
   const forecaster = new Forecaster(call, request, {
     scope,
     source: topic,
@@ -87,18 +84,31 @@ export function* planCommand(
   };
 }
 
+function createAdmission(
+  queue: QueueView,
+  { body, isDryRun }: BulkRequest,
+  source: TopicView,
+  { admitted, ledger }: BulkCursor,
+): Admission {
+  const target = queue.topic(body.to ?? source.name) ?? source;
+  return isDryRun
+    ? new Admission(queue, target, admitted, ledger.growth.get(target.number))
+    : new Admission(queue, target);
+}
+
 /** Redriving 1,000 keyed messages in one entry, or proposing 1,000 entries at once, would delay other requests by more than 100 ms on a slow machine. */
 const PACED_STEP_MAX = 100;
 
 /** Returns the maximum number of messages in a step. */
-function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest, target: TopicView): number {
+function stepLimit({ body, isDryRun, coversAllTopics }: BulkRequest, admission: Admission): number {
   const { action, filter, limit = MESSAGES_PER_COMMAND_MAX } = body;
   // The pages decide whether a parent takes its child along, so a dry run has the same ones.
   if (action === 'accept') return Math.min(limit, ACCEPTED_JOBS_MAX);
   const isPaced =
     action === 'run-now' || (action === 'redrive' && (coversAllTopics || filter !== undefined));
-  // The pages also decide which messages get the room in a topic.
-  const hasRealPages = !isDryRun || (action === 'redrive' && canFillUp(target));
+  // The pages also decide which messages get the room in a topic. Small pages are slower, because
+  // each one reads all steps of the parents of its jobs.
+  const hasRealPages = !isDryRun || (action === 'redrive' && admission.hasLimitedRoom);
   return isPaced && hasRealPages ? Math.min(limit, PACED_STEP_MAX) : limit;
 }
 
@@ -126,7 +136,7 @@ function* select(
     after,
     through,
     only,
-    limit: stepLimit(request, queue.topic(body.to ?? topic.name) ?? topic),
+    limit: stepLimit(request, createAdmission(queue, request, topic, cursor)),
     budget,
   };
   // A cursor in a topic that is no longer a dead-letter topic of this one selects nothing.

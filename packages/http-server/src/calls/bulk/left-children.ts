@@ -54,9 +54,11 @@ export class LeftChildren {
         if (!step.isStored || !step.isDeadChild) continue;
         if (!this.#options.hasTime()) return;
         if (yield* this.#options.isChanged(step)) continue;
+        const own = this.#options.scope.findPosition(step);
+        const isEarlier = own !== undefined && comparePositions(own, position) <= 0;
+        if (isEarlier) yield* this.#count(step);
         // Such a job counts its own descendants.
-        if (yield* this.#isTriedAfter(step, position)) continue;
-        yield* this.#count(step, position);
+        else if (yield* this.#isTriedAfter(step, position)) continue;
         if (step.ownFlow !== undefined) flows.push(step.ownFlow);
       }
     }
@@ -69,10 +71,8 @@ export class LeftChildren {
     return comparePositions(this.#attempts.get(id) ?? position, position) > 0;
   }
 
-  *#count(step: RelatedStep, position: Position): Scan<void> {
+  *#count(step: RelatedStep): Scan<void> {
     const { scope } = this.#options;
-    const own = scope.findPosition(step);
-    if (own === undefined || comparePositions(own, position) > 0) return;
     const letter = this.#queue.message(step.topic, step.sequence);
     const topic = this.#queue.topic(step.topic);
     if (letter === undefined || topic === undefined) return;
