@@ -2,6 +2,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { type BulkStep, type BulkTotals, runBulkSteps } from '@rrmq/contract/internal';
 import { SimRandom } from '@rrmq/raft/testing';
+import { CascadeWalk } from '../src/calls/cascades/cascade-walk.ts';
 import { JobCalls } from './support/job-calls.ts';
 import { TOPICS, createFamilies, listJobs, settle } from './support/job-families.ts';
 
@@ -129,4 +130,14 @@ it('previews a topic that is full already in large steps', async () => {
   clock.mockReturnValue(performance.now());
   const step = await t.ok('POST', 'topics/mails/bulk?dryRun=true', body);
   expect(step).toMatchObject({ matched: 150, wouldChange: 0, nextCursor: null });
+});
+
+it('reports that a redrive had no time to count the children of refused parents', async () => {
+  await using t = await startFull();
+  using hasTime = jest.spyOn(CascadeWalk.prototype, 'hasTime');
+  hasTime.mockImplementation(function (this: CascadeWalk) {
+    this.isComplete = false;
+    return false;
+  });
+  expect(await redrive(t, {}, false)).toMatchObject({ changed: 0, cascadeIncomplete: true });
 });
