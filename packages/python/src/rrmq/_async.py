@@ -141,6 +141,8 @@ class AsyncTopic(BaseTopic[Body, Result]):
         """Sends a signal to a job. Returns `False` if the job already had a signal of that name.
 
         With `append`, the signal is queued for `job.signals`, and only a repeated `dedup_id` is a duplicate.
+        Raises an `RrmqError` with the code "signal-too-late" if the wait is over or the job has completed,
+        unless the signal repeats the payload that won.
         """
         id = check_id(id, "signal(receipt.id, name, payload)")
         return await await_on(self._signal(id, encode_signal(name, payload, append, dedup_id)))
