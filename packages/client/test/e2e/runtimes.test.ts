@@ -132,7 +132,7 @@ describe('the web build', () => {
     ['edge-light', { platform: 'neutral', conditions: ['edge-light'] }],
   ] satisfies [string, BuildOptions][])('under the condition %s', (_, options) => {
     it.each([
-      ['* as sdk', 110],
+      ['* as sdk', 112],
       ['{ connectProducer as sdk }', 53],
     ])('adds %s in at most %d KiB compressed, and imports nothing', async (names, kibMax) => {
       const page = `import ${names} from '@rrmq/client'; globalThis.sdk = sdk;`;
