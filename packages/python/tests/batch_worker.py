@@ -113,6 +113,7 @@ def end(ending: str, jobs: list[Any]) -> object:
         "returns-values-but-one": ["value" for _ in jobs[1:]],
         "returns-settled-values": [resolve(1) for _ in jobs],
         "returns-values-in-chunks": [ids[:1], ids[1:]],
+        "returns-values-in-many-chunks": [*([id] for id in ids), []],
         # Like an array of NumPy, a memory view has a `shape`.
         "returns-typed-array": memoryview(array("f", [0] * len(jobs))),
         "returns-typed-chunks": [memoryview(array("f", [0] * size)) for size in (1, len(jobs) - 1)],

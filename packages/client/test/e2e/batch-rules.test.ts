@@ -249,6 +249,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       ['returns-values-but-one'],
       ['returns-settled-values'],
       ['returns-values-in-chunks'],
+      ['returns-values-in-many-chunks'],
       ['returns-typed-array'],
       ['returns-typed-chunks'],
       ['returns-values-by-id'],

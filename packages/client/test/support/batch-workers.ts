@@ -75,6 +75,7 @@ const ENDINGS = {
   'returns-values-but-one': (ids) => ids.slice(1).map(() => 'value'),
   'returns-settled-values': (ids) => Promise.allSettled(ids.map(() => Promise.resolve(1))),
   'returns-values-in-chunks': (ids) => [ids.slice(0, 1), ids.slice(1)],
+  'returns-values-in-many-chunks': (ids) => [...ids.map((id) => [id]), []],
   'returns-typed-array': (ids) => new Float32Array(ids.length),
   'returns-typed-chunks': (ids) => [new Float32Array(1), new Float32Array(ids.length - 1)],
   'returns-values-by-id': (ids) => Object.fromEntries(ids.map((id) => [id, 1])),

@@ -112,7 +112,8 @@ def _list_values(value: object, jobs: Jobs, own: Container[int], unsettled_count
     if isinstance(value, dict):
         ids = {job.id for job in jobs}
         return [_unwrap(each) for key, each in value.items() if key in ids or id(key) in own]
-    entries = _list_entries(value, len(jobs)) or ()
+    # A list may have more chunks than the batch has jobs, because chunks can be empty.
+    entries = _list_entries(value, len(value if isinstance(value, _LISTS) else jobs)) or ()
     # The handler may have returned one list for each chunk of jobs.
     chunks = [chunk for each in entries if (chunk := _list_entries(each, len(jobs))) is not None]
     if len(chunks) == len(entries) and sum(map(len, chunks)) in counts:
