@@ -117,6 +117,7 @@ def end(ending: str, jobs: list[Any]) -> object:
         # Like an array of NumPy, a memory view has a `shape`.
         "returns-typed-array": memoryview(array("f", [0] * len(jobs))),
         "returns-typed-chunks": [memoryview(array("f", [0] * size)) for size in (1, len(jobs) - 1)],
+        "returns-large-arrays": [memoryview(array("f", [0] * 1000)) for _ in jobs],
         "returns-values-by-id": dict.fromkeys(ids, 1),
         "returns-values-by-job": dict.fromkeys(jobs, 1),
         "returns-jobs-with-values": [(job, 1) for job in jobs],

@@ -252,6 +252,7 @@ describe.each(BATCH_ENGINES)('in %s', (engine) => {
       ['returns-values-in-many-chunks'],
       ['returns-typed-array'],
       ['returns-typed-chunks'],
+      ['returns-large-arrays'],
       ['returns-values-by-id'],
       ['returns-values-by-job'],
       ['returns-jobs-with-values'],

@@ -78,6 +78,12 @@ const ENDINGS = {
   'returns-values-in-many-chunks': (ids) => [...ids.map((id) => [id]), []],
   'returns-typed-array': (ids) => new Float32Array(ids.length),
   'returns-typed-chunks': (ids) => [new Float32Array(1), new Float32Array(ids.length - 1)],
+  'returns-large-arrays': (ids) =>
+    ids.map(() =>
+      Object.assign(new Float32Array(1000), {
+        [Symbol.iterator]: () => fail(new Error('The SDK must not copy a large array.')),
+      }),
+    ),
   'returns-values-by-id': (ids) => Object.fromEntries(ids.map((id) => [id, 1])),
   'returns-values-by-job': (_, jobs) => new Map(jobs.map((job) => [job, 1])),
   'returns-jobs-with-values': (_, jobs) => jobs.map((job) => [job, 1]),

@@ -76,6 +76,8 @@ function listValues(
     const map = value as Map<unknown, unknown>;
     return given.map(({ job }) => map.get(job.id) ?? map.get(job));
   }
+  const isList = (each: unknown): each is Iterable<unknown> =>
+    Array.isArray(each) || isInstanceOf('Set', each) || isNumberList(each, given.length);
   if (!isList(value))
     return given.map(({ job: { id } }) =>
       Object.hasOwn(Object(value) as object, id) ? propertyOf(value, id) : undefined,
@@ -90,11 +92,11 @@ function listValues(
   return fits(entries) ? entries : [];
 }
 
-/** A `Buffer` is one value, but any other typed array is a list of numbers. */
-const isList = (value: unknown): value is Iterable<unknown> =>
-  Array.isArray(value) ||
-  isInstanceOf('Set', value) ||
-  (ArrayBuffer.isView(value) && !isInstanceOf('Uint8Array', value));
+/** A typed array is a list of numbers, unless it is a `Buffer` or has more entries than the batch, as an image does. */
+const isNumberList = (value: unknown, countMax: number): boolean =>
+  ArrayBuffer.isView(value) &&
+  !isInstanceOf('Uint8Array', value) &&
+  Number(propertyOf(value, 'length')) <= countMax;
 
 /** Returns the value inside a result of `Promise.allSettled`. */
 const unwrap = (entry: unknown): unknown =>
