@@ -90,7 +90,13 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
         body = {"args": [way]}
 
         def publish() -> str:
-            return jobs.publish(body, **{"dedup_id": "child", **options}).id
+            try:
+                return jobs.publish(body, **{"dedup_id": "child", **options}).id
+            except rrmq.RrmqError as error:
+                # The kill that releases a parent can make its child a dead letter.
+                if error.code != "duplicate-of-dead-letter":
+                    raise
+                return "dedup:child"
 
         ways: dict[str, Callable[[], object]] = {
             "call": lambda: job.call("child", jobs, rrmq.Message(body, **options)),
