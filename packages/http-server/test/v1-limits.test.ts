@@ -13,7 +13,11 @@ const patched = async (t: TopicCalls, patch: unknown) => (await call(t, 'PATCH',
 describe('the limits of a topic', () => {
   it('are returned in a form that PUT accepts, for any key name', async () => {
     const exceptions = json('{"z":{"rate":null},"__proto__":{"concurrency":null},"é":{}}');
-    await using t = await TopicCalls.start({ concurrency: 5, keys: { exceptions } });
+    await using t = await TopicCalls.start({
+      maxFailures: 10,
+      concurrency: 5,
+      keys: { exceptions },
+    });
     const { settings } = await call(t, 'GET');
     expect(Object.keys(settings.keys?.exceptions ?? {})).toEqual(['__proto__', 'z', 'é']);
     expect(await call(t, 'PUT', settings)).toMatchObject({ version: 1, settings });
