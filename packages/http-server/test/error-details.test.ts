@@ -59,7 +59,7 @@ const cases: [V1EndpointName, ProblemCode, string[]][] = [
   ['subscribe', 'unknown-source', ['Source topic "unknown"']],
   ['subscribe', 'subscription-loop', ['Topic "orders"', 'itself']],
   ['subscribe', 'too-many-subscriptions', ['"orders" to "source"']],
-  ['subscribe', 'member-outdated', ['version 5', 'Upgrade node 2']],
+  ['subscribe', 'member-outdated', ['version 10', 'Upgrade node 2']],
   ['unsubscribe', 'unknown-subscription', ['Topic "orders"', '"unknown"']],
   ['getSchedule', 'unknown-schedule', ['Schedule "unknown"']],
   ['getSchedule', 'forbidden', ['schedule "orders"']],
