@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { type RrmqClient, connect } from '@rrmq/client';
 import { startEmbedded } from '@rrmq/test-support/embedded';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { until } from '@rrmq/test-support/until';
 
 let queue: Awaited<ReturnType<typeof startEmbedded>>;
@@ -86,4 +87,23 @@ it('warns of a skipped follow-up if the consumer has no onError', async () => {
   const [text] = await until('the consumer warns', () => warn.mock.calls[0]);
   expect(text).toMatch(new RegExp(`job ${parent.id} .* the dead letter "${id}"`));
   warn.mockRestore();
+});
+
+it('does not repeat a job whose ack fails because a proxy removes the Prefer header', async () => {
+  const { id } = await withDeadLetter('proxies');
+  using proxy = await new TestProxy(queue.url).listen();
+  proxy.intercept = async ({ headers, forward, respond }) => {
+    const { prefer: _removed, ...others } = headers;
+    await respond(await forward({ headers: others }));
+  };
+  await using proxied = connect(proxy.url);
+  const topic = proxied.topic('proxies');
+  const parent = await topic.publish('parent');
+  await using _ = topic.consume((job) => job.publish(topic, 'right', HELD), {
+    onError: () => undefined,
+  });
+  await until('the parent is dead', async () => (await topic.message(parent.id)).state === 'dead');
+  expect((await topic.message(parent.id)).history).toMatchObject([
+    { kind: 'rejected', reason: expect.stringContaining(`job ${id}`) },
+  ]);
 });
