@@ -21,6 +21,6 @@ if (packed !== undefined) {
   const options = { env, stdio: ['ignore', 2, 2] };
   installDependencies(options);
   turbo(['build', 'types', ...IN_RRMQ.map((name) => `--filter=${name}`)], options);
-  rmSync(join(root, 'dist'), { recursive: true, force: true });
+  for (const name of ['dist', 'manual']) rmSync(join(root, name), { recursive: true, force: true });
   assemble(readPackage('.'), root);
 }

@@ -8,6 +8,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { build, serve } from 'vitepress';
+import { writeAssistantManual } from '../scripts/packing/assistant-manual.mjs';
 import { writeApiReference } from './src/api-reference.mjs';
 import { findBrokenLinks } from './src/broken-links.mjs';
 import { DIST, PAGES, SITE } from './src/folders.mjs';
@@ -35,6 +36,7 @@ const settings = {
 // VitePress loads its configuration from a file.
 writeFileSync(join(PAGES, 'settings.json'), JSON.stringify(settings));
 await build(SITE);
+writeAssistantManual(DIST);
 
 const broken = findBrokenLinks(DIST, base);
 if (broken.length > 0) {

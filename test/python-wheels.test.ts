@@ -181,6 +181,14 @@ with rrmq.testing.temporary_server() as url:
     expect(run('pytest unrelated').output).toContain(' 1 passed in ');
   });
 
+  it('have the manual for coding assistants beside the SDK', () => {
+    const program = `
+import pathlib, rrmq
+for name in "llms.txt", "llms-full.txt", "manual/docs/guides/python.md":
+    print(pathlib.Path(rrmq.__file__).parent.joinpath(name).is_file())`;
+    expect(run('python', program)).toEqual({ status: 0, output: 'True\nTrue\nTrue\n' });
+  });
+
   it("keep the server out of the SDK's own dependencies", () => {
     expect(run('pip show rrmq').output).toMatch(/^Requires: certifi, h11, typing.extensions$/m);
   });

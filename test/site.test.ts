@@ -57,6 +57,13 @@ describe('the build', () => {
     );
   });
 
+  it('has the manual for coding assistants', () => {
+    const page = 'manual/docs/guides/workers.md';
+    expect(readFileSync(join(DIST, 'llms.txt'), 'utf8')).toContain(`- [Workers](${page})`);
+    for (const file of [page, 'llms-full.txt'])
+      expect(readFileSync(join(DIST, file), 'utf8')).toContain('## Set a job timeout');
+  });
+
   it('documents the supported exports of the SDK, and no others', () => {
     const folder = join(DIST, 'api/@rrmq/client');
     const pages = readdirSync(folder, { recursive: true, encoding: 'utf8' });

@@ -16,6 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, posix, resolve } from 'node:path';
 import { resolveLinks } from '../release/repository.mjs';
+import { writeAssistantManual } from './assistant-manual.mjs';
 import { run } from './commands.mjs';
 import { catalogRange, readPackages, root } from './workspace.mjs';
 
@@ -174,6 +175,7 @@ export function assemble(each, target, release) {
   for (const inner of carriedBy(each))
     bundlePackage(inner, join(target, 'dist/node_modules'), release);
   if (each.folder !== '.') return copyBuilt(each, target);
+  writeAssistantManual(target, release?.changes);
   // The SDK is imported by name, so that its own export conditions, such as `browser`, apply.
   writeEntry(join(target, 'dist/index'), () => '@rrmq/client');
   // Yarn's Plug'n'Play resolves only the names of declared dependencies, so the others use paths.

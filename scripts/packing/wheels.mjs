@@ -17,6 +17,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { resolveLinks } from '../release/repository.mjs';
+import { writeAssistantManual } from './assistant-manual.mjs';
 import { run } from './commands.mjs';
 import { bundlePackage } from './tarballs.mjs';
 import { catalogRange, readPackage, root } from './workspace.mjs';
@@ -151,6 +152,7 @@ export function packWheels(destination, { release, isNativeOnly = false }) {
   try {
     const [sdk, server, built] = [join(stage, 'sdk'), join(stage, 'server'), join(stage, 'built')];
     copyProject(SDK, sdk, release);
+    writeAssistantManual(join(sdk, 'src/rrmq'), release?.changes);
     copyProject(SERVER, server, release);
     const binaries = addPrograms(server);
 

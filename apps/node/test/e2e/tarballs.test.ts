@@ -226,6 +226,12 @@ describe('the packed files', () => {
     },
   );
 
+  it('rrmq has the manual for coding assistants', () => {
+    const names = execFileSync('tar', ['-tzf', packed('rrmq')], { encoding: 'utf8' }).split('\n');
+    const manual = ['llms.txt', 'llms-full.txt', 'manual/docs/guides/workers.md'];
+    expect(names).toEqual(expect.arrayContaining(manual.map((name) => `package/${name}`)));
+  });
+
   it('rrmq has the licenses of what its parts bundle, and not of what they leave out', () => {
     using folder = new TempFolder();
     const parts = join(unpack('rrmq', folder), 'node_modules');
