@@ -4,6 +4,7 @@
  */
 import { RrmqError } from '../../common/error.ts';
 import { coalesce } from '../../platform/delay.ts';
+import { HAS_EMBEDDED_QUEUE } from '../../platform/runtime.ts';
 import type { DurableOptions } from '../../steps/execution-host.ts';
 import type { ApiCaller } from '../../transport/api-caller.ts';
 import { EmbeddedClock, REAL_CLOCK } from '../clock.ts';
@@ -71,7 +72,8 @@ export class Dispatcher<Body> {
     const { work, jobTimeoutMs, isolation, urls, onError } = options;
     const { batch } = work;
     const isTimed = [jobTimeoutMs, batch, options.slots].some((each) => each !== undefined);
-    const embeddedClock = isTimed && isEmbeddedQueue(urls) ? new EmbeddedClock() : undefined;
+    const embeddedClock =
+      HAS_EMBEDDED_QUEUE && isTimed && isEmbeddedQueue(urls) ? new EmbeddedClock() : undefined;
     const clock = embeddedClock ?? REAL_CLOCK;
     const slots = new Slots(options.concurrency, () => this.dispatch());
     if (options.slots !== undefined)
@@ -243,33 +245,29 @@ export class Dispatcher<Body> {
     return member;
   }
 
-  #joinEmbeddedQueue(urls: readonly string[], clock: EmbeddedClock): () => void {
+  #joinEmbeddedQueue(urls: readonly string[], clock: EmbeddedClock): (() => void) | undefined {
+    if (!HAS_EMBEDDED_QUEUE) return undefined;
+    const { parts, extender } = this.#leases;
+    /** Counts the leases that only a job timeout or the end of a batch's wait can free. */
+    const describeHung = (hangMs: number): NonNullable<Activity['hung']> => {
+      const { buffered, isCollecting } = this.#prefetcher;
+      const hung = this.#active.all.filter(
+        ({ state, timeout }) => state === 'running' && timeout?.hasCounted(hangMs) === true,
+      );
+      const held = hung.flatMap(({ records }) => records).filter(isLeased).length;
+      const stuck = hung.length >= this.#slots.limit || isCollecting ? buffered : 0;
+      return { topic: parts.topic, leases: held + stuck, leaseMs: extender.leaseMs };
+    };
     return joinEmbeddedQueue(urls, {
       inspect: (hangMs) => ({
         isSending: this.#prefetcher.isSettling || this.#slots.share?.isHeldUp === true,
         timeoutInMs: clock.nextAlarmInMs,
-        hung: this.#describeHung(hangMs),
+        hung: describeHung(hangMs),
       }),
       prepareJump: async (keepsLeases) => {
-        if (keepsLeases) await this.#leases.extender.renew();
+        if (keepsLeases) await extender.renew();
         return clock.startJump();
       },
     });
   }
-
-  /** Counts the leases that only a job timeout or the end of a batch's wait can free. */
-  #describeHung(hangMs: number): NonNullable<Activity['hung']> {
-    const { parts, extender } = this.#leases;
-    const { buffered, isCollecting } = this.#prefetcher;
-    const hung = this.#active.all.filter(
-      ({ state, timeout }) => state === 'running' && timeout?.hasCounted(hangMs) === true,
-    );
-    const held = hung.flatMap(({ records }) => records).filter(isLeased).length;
-    const stuck = hung.length >= this.#slots.limit || isCollecting ? buffered : 0;
-    return { topic: parts.topic, leases: held + stuck, leaseMs: extender.leaseMs };
-  }
 }
-
-/** Returns whether a job has failed before and cannot afford to fail for another job. */
-const isLastRetry = (record: JobRecord): boolean =>
-  record.failures > 0 && record.isLastAttempt() === true;
