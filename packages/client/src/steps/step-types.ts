@@ -78,6 +78,12 @@ export interface StepPolicy {
         readonly jitter?: number | undefined;
       }
     | undefined;
+  /**
+   * Returns whether an error, including a `TimeoutError`, is worth retrying. Any other error is final at once. Without
+   * `maxFailures`, the step gets at least 4 attempts. A `RetryLater` is always retried, and if the attempts run out, the
+   * handler gets its `cause`. If this function throws, its error goes to `onError`, and the step is retried.
+   */
+  readonly retryOn?: ((error: unknown) => boolean) | undefined;
   /** Time limit for one attempt, in milliseconds. The attempt then fails with a `TimeoutError`. Default: no limit. */
   readonly timeoutMs?: number | undefined;
 }

@@ -42,6 +42,8 @@ const RULES = {
   usage:
     '`job.usage` grows with the results that the handler receives, and is the same on a resume.',
   policies: 'The count of a retry policy survives crashes, and a long backoff suspends the job.',
+  'retry-on':
+    'An error that `retryOn` refuses is final at once. Such a policy has at least four attempts, unless it sets its own.',
   reruns: 'A redrive with `fromStep` forgets that step and all later ones.',
   'fan-out': "A fan-out that is wider than its topic's limit proceeds in parts.",
   'call-many':

@@ -29,6 +29,8 @@ export interface ErrorSpec {
 export interface Policy {
   readonly maxFailures?: number;
   readonly backoff?: { readonly initialMs?: number; readonly maxMs?: number };
+  /** The codes or names of the errors to retry. A `broken` predicate throws. */
+  readonly retryOn?: readonly string[] | 'broken';
   readonly timeoutMs?: number;
 }
 

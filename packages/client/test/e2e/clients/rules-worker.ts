@@ -18,11 +18,13 @@ import {
   Snooze,
   type StandardSchema,
   type StepContext,
+  type StepPolicy,
   connect,
 } from '@rrmq/client';
 import type {
   ErrorSpec,
   Instruction,
+  Policy,
   Program,
   Work,
 } from '@rrmq/test-support/handler-rules/program';
@@ -117,10 +119,20 @@ function createError(spec: ErrorSpec | 'caught', caught: unknown): unknown {
   if (spec === 'caught') return caught;
   const { name, code, delayMs = 0, scope, cause } = spec;
   if (name === 'Snooze') return new Snooze(delayMs, { scope });
-  if (name === 'RetryLater') return new RetryLater(delayMs);
   const options = cause && { cause: createError(cause, caught) };
+  if (name === 'RetryLater') return new RetryLater(delayMs, undefined, options);
   const error = new (name === 'Outage' ? Outage : Reject)(`${name} happened.`, options);
   return Object.assign(error, { name }, code !== undefined && { code });
+}
+
+function toPolicy({ retryOn: listed, ...policy }: Policy): StepPolicy {
+  if (listed === undefined) return policy;
+  const retryOn = (error: unknown): boolean => {
+    if (listed === 'broken') throw new Error('The predicate is broken.');
+    const { name, code = name } = error as Error & { code?: unknown };
+    return listed.includes(typeof code === 'string' ? code : name);
+  };
+  return { ...policy, retryOn };
 }
 
 function describeError(error: unknown): string {
@@ -205,6 +217,7 @@ function consume(worker: Worker, setup: ConsumerSetup): HandlerConsumer<Program 
     start(job.body ?? program, job);
   const options: HandleOptions<Program | null> = {
     ...setup.options,
+    stepPolicy: setup.options?.stepPolicy && toPolicy(setup.options.stepPolicy),
     ...(worker.slots && { slots: worker.slots }),
     ...(middleware && {
       middleware: middleware.map((each) => (job, next) => start(each, job, { next })),
@@ -358,7 +371,7 @@ function run(op: Program, scope: Scope): unknown {
     const body = (step?: Scope['step']) => perform(op.step, op, { ...scope, step });
     return op.policy === undefined
       ? job().step(op.step, body)
-      : job().step(op.step, body, op.policy);
+      : job().step(op.step, body, toPolicy(op.policy));
   }
   if ('call' in op) return call(op, scope);
   if ('callMany' in op) return callMany(op, scope);

@@ -18,6 +18,7 @@ from time import monotonic
 from typing import Literal, Protocol
 
 from .._common.log import log_safely
+from .._common.retry_on import RetryOn
 from .._handlers.failures import is_rejection, summarize
 from .._handlers.reports import report_batch_failure
 from .._handlers.settlements import Settlement, make_settlement
@@ -120,14 +121,14 @@ class HandlerRun(HandlerCall[Delivery]):
         self._restart_in("running")
         parts.buffer.note_announced(self.deliveries, self._since)
 
-    def set_limit(self, seconds: float | None, retry_on: tuple[type[BaseException], ...] | None) -> None:
+    def set_limit(self, seconds: float | None, retry_on: RetryOn | None) -> None:
         """Applies a task's own timeout, and the only exceptions for which the task is retried."""
         if not seconds and retry_on is None:
             return
         if seconds:
             self._parts.leases.extender.note_job_timeout(seconds)
         seconds = seconds or self.limit.seconds
-        is_final = retry_on is not None and seconds < math.inf and is_rejection(TimeoutError(), retry_on)
+        is_final = seconds < math.inf and is_rejection(TimeoutError(), retry_on, is_probe=True)
         self.limit = TimeLimit(seconds, "reject" if is_final else "nack")
         for each in self.deliveries:
             self._parts.observer.note_limit(each, self.limit)

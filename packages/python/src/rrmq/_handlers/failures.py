@@ -6,6 +6,8 @@ import traceback
 from contextlib import suppress
 
 from .._common.contract import FAILURE_REASON_BYTES_MAX
+from .._common.log import log_safely
+from .._common.retry_on import RetryOn
 from .._errors import Reject, RetryLater, RrmqError, Snooze
 from .._messages.codec import encode
 
@@ -126,8 +128,18 @@ def find_decider(error: BaseException) -> BaseException:
     return error
 
 
-def is_rejection(error: BaseException, retry_on: tuple[type[BaseException], ...] | None) -> bool:
-    """Returns whether a failure makes its job a dead letter, however many attempts are left."""
+def is_rejection(error: BaseException, retry_on: RetryOn | None, *, is_probe: bool = False) -> bool:
+    """Returns whether a failure is final, however many attempts are left.
+
+    A predicate that raises is logged, unless `is_probe` says that the failure has not happened.
+    """
     if isinstance(error, Reject | RetryLater) or retry_on is None:
         return isinstance(error, Reject)
-    return not any(isinstance(each, retry_on) for each in flatten(error))
+    if isinstance(retry_on, tuple):
+        return not any(isinstance(each, retry_on) for each in flatten(error))
+    try:
+        return not any(retry_on(each) for each in flatten(error) if len(flatten(each)) == 1)
+    except Exception as raised:
+        if not is_probe:
+            log_safely("retry_on raised an exception, so the failure counts as worth retrying.", raised)
+        return False

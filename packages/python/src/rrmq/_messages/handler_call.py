@@ -6,6 +6,8 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, Generic, Literal, TypeVar
 
+from .._common.retry_on import RetryOn
+
 D = TypeVar("D")
 
 
@@ -64,7 +66,7 @@ class HandlerCall(Generic[D]):
         self.deliveries = deliveries
         self.signal = signal
 
-    def set_limit(self, seconds: float | None, retry_on: tuple[type[BaseException], ...] | None) -> None: ...
+    def set_limit(self, seconds: float | None, retry_on: RetryOn | None) -> None: ...
 
     @property
     def shares_slots(self) -> bool:

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from typing import Literal, NamedTuple, TypeGuard
 
 from .._common.durations import Duration, inherit_backoff_cap, to_ms
+from .._common.retry_on import RETRY_ON_FAILURES_DEFAULT, RetryOn, RetryOnOption, parse_retry_on
 from .._errors import RetryLater
-from .._handlers.failures import find_decider, is_rejection
+from .._handlers.failures import find_decider
 from .._messages.delivery import Delivery, current_call
 
 FAILURES_DEFAULT = 3
@@ -22,7 +23,7 @@ class StepPolicy:
     """The retries and the timeout of a step. `None` selects the value in the worker's `step_policy`.
 
     If neither policy sets `max_failures` or a backoff, the step takes both from its job, and obeys a task's
-    `retry_on`. Otherwise, it retries every exception, and the defaults below apply.
+    `retry_on`. Otherwise, the defaults below apply.
     """
 
     max_failures: int | Literal["unlimited"] | None = None
@@ -33,6 +34,13 @@ class StepPolicy:
     """The longest delay. The default is 60 seconds, or no limit if `backoff_initial` is 60 or more."""
     backoff_jitter: float | None = None
     """The fraction by which a delay may be shortened at random, from 0 to 1. The default is 0."""
+    retry_on: RetryOnOption | None = None
+    """The exception classes to retry, or a function that says whether an exception is worth retrying.
+
+    Any other exception, including `TimeoutError`, is final at once. Without `max_failures`, the step gets at
+    least 4 attempts. `raise RetryLater(delay) from error` is always retried, and if the attempts run out, the
+    handler gets `error`. If the function raises, that is logged, and the step is retried.
+    """
     timeout: Duration | None = None
     """The time after which an attempt fails with `TimeoutError`. By default, there is no limit."""
 
@@ -51,6 +59,8 @@ class StepPolicy:
             raise ValueError(f"timeout must be more than 0, but it is {self.timeout!r}.")
         for duration in (self.backoff_initial, self.backoff_max):
             to_ms(duration or 0)
+        if self.retry_on is not None:
+            parse_retry_on(self.retry_on)
 
 
 def check_policy(policy: object) -> StepPolicy:
@@ -82,13 +92,10 @@ class Retries(NamedTuple):
     initial_ms: int
     max_ms: int
     jitter: float
-    retry_on: tuple[type[BaseException], ...] | None
+    retry_on: RetryOn | None
 
     def is_last(self, attempt: int) -> bool:
         return self.max_failures is not None and attempt >= self.max_failures
-
-    def is_final(self, attempt: int, raised: Exception) -> bool:
-        return self.is_last(attempt) or is_rejection(find_decider(raised), self.retry_on)
 
     def choose_delay_ms(self, attempt: int, raised: Exception) -> int:
         if isinstance(decider := find_decider(raised), RetryLater):
@@ -97,9 +104,31 @@ class Retries(NamedTuple):
         return round(delay_ms * (1 - self.jitter * random.random()))
 
 
+def expects_failures(policy: StepPolicy | None) -> bool:
+    """Returns whether a policy shows that the application expects its step to fail at times."""
+    return policy is not None and (policy.retry_on is not None or sets_retries(policy))
+
+
+def find_original_error(policy: StepPolicy | None, raised: Exception) -> Exception:
+    """Returns the exception to record. With `retry_on`, a `RetryLater` only adds a delay to its cause."""
+    if policy is None or policy.retry_on is None:
+        return raised
+    decider = find_decider(raised)
+    cause = decider.__cause__
+    return cause if isinstance(decider, RetryLater) and isinstance(cause, Exception) else raised
+
+
 def resolve_retries(policy: StepPolicy | None, delivery: Delivery) -> Retries:
-    if not sets_retries(policy):
-        return _inherit_retries(delivery)
+    retries = _read_retries(policy) if sets_retries(policy) else _inherit_retries(delivery)
+    if policy is None or policy.retry_on is None:
+        return retries
+    limit = retries.max_failures
+    if limit is not None and policy.max_failures is None:
+        limit = max(limit, RETRY_ON_FAILURES_DEFAULT)
+    return retries._replace(max_failures=limit, retry_on=parse_retry_on(policy.retry_on))
+
+
+def _read_retries(policy: StepPolicy) -> Retries:
     limit = policy.max_failures or FAILURES_DEFAULT
     initial_ms = BACKOFF_INITIAL_MS if policy.backoff_initial is None else to_ms(policy.backoff_initial)
     inherited_ms = inherit_backoff_cap(initial_ms, BACKOFF_MAX_MS)

@@ -6,11 +6,9 @@ from typing import Any, NamedTuple
 
 from .._common.durations import to_ms
 from .._common.json import Json
+from .._common.retry_on import RETRY_ON_FAILURES_DEFAULT, RetryOn, parse_retry_on
 from .._consuming.dead_hook import DeadJob
 from .._steps.host import check_strict_steps
-
-# A task's topic allows one attempt, so `retry_on` alone would retry nothing. Celery also retries three times.
-RETRY_ON_FAILURES_DEFAULT = 4
 
 
 @dataclass(frozen=True)
@@ -31,7 +29,7 @@ class DeadCall(DeadJob):
 
 class Rules(NamedTuple):
     timeout: float | None
-    retry_on: tuple[type[BaseException], ...] | None
+    retry_on: RetryOn | None
     on_dead: Callable[[DeadCall], object] | None
     strict_steps: bool | None
 
@@ -43,11 +41,7 @@ def split_options(given: Json) -> tuple[Rules, Json]:
     if timeout is not None and not (timeout := to_ms(timeout) / 1000):
         raise ValueError("timeout must be more than 0 seconds.")
     if retry_on is not None:
-        retry_on = tuple(retry_on) if isinstance(retry_on, list | tuple) else (retry_on,)
-        if not all(isinstance(each, type) and issubclass(each, BaseException) for each in retry_on):
-            raise TypeError(
-                f"retry_on must be a tuple of exception classes, but it is {given['retry_on']!r}."
-            )
+        retry_on = parse_retry_on(retry_on)
         options.setdefault("max_failures", RETRY_ON_FAILURES_DEFAULT)
     if on_dead is not None and not callable(on_dead):
         raise TypeError(f"on_dead must be a function, but it is {on_dead!r}.")
