@@ -4,6 +4,7 @@ import {
   PROGRESS_BYTES_MAX,
   RESULT_BYTES_MAX,
 } from '@rrmq/contract';
+import { WAIT_DESCRIPTION_BYTES_MAX } from '@rrmq/contract/internal';
 import { invalidCall } from '../common/error.ts';
 import { utf8Length } from '../platform/bytes.ts';
 import { encodeJson } from '../transport/body-json.ts';
@@ -70,6 +71,13 @@ export const encodePayload = (payload: unknown): string =>
 /** Serializes a progress value. Throws like `encodeResult`. */
 export const encodeProgress = (progress: unknown): string =>
   encodeValue('progress', progress, PROGRESS_BYTES_MAX);
+
+/** Serializes the description of a wait. Throws like `encodeResult`. */
+export function encodeDescription(description: unknown): string {
+  const json = encodeValue('description', description, WAIT_DESCRIPTION_BYTES_MAX);
+  if (/^["{]/.test(json)) return json;
+  throw invalidCall('invalid-body', 'The description must be a string or an object.');
+}
 
 /** A UTF-16 code unit takes at most three bytes, so only long texts need to be measured. */
 const fits = (json: string, bytesMax: number): boolean =>

@@ -178,6 +178,7 @@ export const peekedSchema = object({
             z.enum(['run', 'call', 'calls', 'signal', 'sleep', 'dependency']),
             'A `run` waits for its retry, a `call` for a child, a `calls` for many children, and a `dependency` for an earlier step of the flow.',
           ],
+          description: [z.unknown().exactOptional(), 'What the wait for a signal asks for.'],
           children: callChildrenField,
           until: [timeSchema.exactOptional(), 'Time the backoff, the sleep or the timeout ends.'],
           error: [

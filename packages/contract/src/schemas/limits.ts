@@ -236,6 +236,9 @@ export const STEP_ERROR_BYTES_MAX = 8192;
 /** Maximum size of the description of an error that a handler has thrown after a step. */
 export const THROWN_AFTER_BYTES_MAX = 512;
 
+/** Maximum size of the description of a wait for a signal, as JSON. */
+export const WAIT_DESCRIPTION_BYTES_MAX = 16_384;
+
 /** Maximum number of jobs and flows that one request can wait for. */
 export const WAITS_PER_CALL_MAX = 1000;
 

@@ -45,6 +45,7 @@ export interface Observed {
     readonly name: string;
     readonly phase?: string | undefined;
     readonly optional?: true | undefined;
+    readonly description?: unknown;
     readonly attempts?: readonly unknown[] | undefined;
   }[];
 }
@@ -61,6 +62,7 @@ export function project(status: Observed, wanted: Status): Record<string, unknow
     dropped: status.droppedResult && (status.droppedResult.incidental ? 'incidental' : 'data'),
     steps: mapKeys(wanted.steps ?? {}, (name) => find(name)?.phase ?? 'absent'),
     attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),
+    descriptions: mapKeys(wanted.descriptions ?? {}, (name) => find(name)?.description ?? null),
     skipped: status.steps
       .filter(({ name, optional }) => optional && !isConflictStep({ name }))
       .map(({ name }) => name)

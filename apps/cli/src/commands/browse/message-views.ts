@@ -18,7 +18,7 @@ import {
 } from '../../units.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from '../monitor/diagnosis.ts';
 import { describeChildren } from './child-counts.ts';
-import { reasonLines, valueLines } from './row-details.ts';
+import { reasonLines, requestLines, valueLines } from './row-details.ts';
 import { stepFacts, timelineText } from './timeline.ts';
 
 /** Returns when a message completed or died, or else when it was published. */
@@ -155,7 +155,7 @@ export function showMessageTable(
     const isRepeated = firstId !== id && rest.length > 1;
     const more = isRepeated ? [colors.dim(`  │ (continues as in ${firstId})`)] : rest;
     const failure = first === undefined ? [] : [first, ...more];
-    return [row, ...valueLines(io, 'progress', progress), ...failure];
+    return [row, ...requestLines(io, message), ...valueLines(io, 'progress', progress), ...failure];
   });
   return output.text(`${[heading, ...blocks].join('\n')}\n`);
 }

@@ -40,6 +40,8 @@ class OpenStep:
     """The end of the backoff, the sleep or the timeout."""
     error: str | None
     """The last error of the step, or the reason why the last signal was invalid."""
+    description: Any = None
+    """What the wait for a signal asks for."""
 
 
 @dataclass(frozen=True)
@@ -151,7 +153,13 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
         started_at=parse_time(fields.get("startedAt")),
         finished_at=parse_time(fields.get("completedAt") or fields.get("death", {}).get("at")),
         waits_for=[
-            OpenStep(each["name"], each["kind"], parse_time(each.get("until")), each.get("error"))
+            OpenStep(
+                each["name"],
+                each["kind"],
+                parse_time(each.get("until")),
+                each.get("error"),
+                each.get("description"),
+            )
             for each in fields.get("waitsFor", ())
         ],
         children=ChildCounts(counts["total"], counts["completed"], counts["failed"], counts.get("leftOut", 0))
