@@ -217,6 +217,31 @@ describe('the timeline of rrmq show', () => {
     ]);
   });
 
+  it('shows what a wait asks for, as text', async () => {
+    const topic = await create();
+    const { id } = await topic.publish(1);
+    await using _ = topic.consume(
+      (job) =>
+        Promise.all([
+          job.waitForSignal('refund', { description: { order: 12345678901234567891n } }),
+          job.waitForSignal('mail', { description: 'Send \u001b[31mthis?\nYes' }),
+        ]),
+      { ...quiet, idleMs: 0 },
+    );
+    await until('the suspension', async () => (await topic.message(id)).state === 'waiting');
+    const show = `show ${topic.name} ${id}`;
+    const list = `peek ${topic.name} --state waiting`;
+    for (const { out } of [
+      await run(show),
+      await run(show, onTerminal),
+      await run(list, onTerminal),
+    ]) {
+      expect(out).toContain('{"order":12345678901234567891}');
+      expect(out).toMatch(/Send .*this\?.*Yes/);
+      expect(out).not.toContain('\u001b');
+    }
+  });
+
   it('shows the next retry, an invalid signal and a kept signal', async () => {
     const topic = await create();
     const issues = [{ message: 'The name is missing.' }];

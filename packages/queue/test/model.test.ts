@@ -18,6 +18,7 @@ import {
   someOrderedKeyHistories,
 } from './support/some-conversations.ts';
 import { someDeadDuplicates } from './support/some-dead-duplicates.ts';
+import { someDescribedWaits } from './support/some-described-waits.ts';
 import {
   someDurableHistories,
   someDurableSteps,
@@ -215,6 +216,7 @@ describe('the machine', () => {
         withSmallBudget(someAnsweredFailures),
       ),
     ],
+    ['any history with described waits', someDescribedWaits.map((steps) => [RAISE, ...steps])],
     ['any history with thrown errors', someThrownErrors.map((steps) => [RAISE, ...steps])],
     ['any history with digests of children', someChildDigests.map((steps) => [RAISE, ...steps])],
     ['any history with typed results', someTypedResults.map((steps) => [RAISE, ...steps])],

@@ -3,8 +3,11 @@ import { type JobStepBody, jsonMembers, propertySource } from '@rrmq/contract/in
 import { type CallOptions, freshnessOf, messagePath, request } from '../api.ts';
 import { changes } from '../polling.ts';
 
-/** A step with the source text of its result, which keeps large numbers exact. */
-export type JobStep = Omit<JobStepBody, 'result'> & { readonly resultText: string | undefined };
+/** A step with the source text of its result and its description, which keeps large numbers exact. */
+export type JobStep = Omit<JobStepBody, 'result'> & {
+  readonly resultText: string | undefined;
+  readonly descriptionText?: string | undefined;
+};
 
 export interface Job {
   readonly topic: string;
@@ -33,7 +36,8 @@ export interface StepCache {
 
 function parseStep(json: string): JobStep {
   const { result: _, ...step } = JSON.parse(json) as JobStepBody;
-  return { ...step, resultText: propertySource(json, 'result') };
+  const descriptionText = 'description' in step ? propertySource(json, 'description') : undefined;
+  return { ...step, resultText: propertySource(json, 'result'), descriptionText };
 }
 
 async function* readPages({ topic, id }: Job, query: CallOptions['query'], signal: AbortSignal) {

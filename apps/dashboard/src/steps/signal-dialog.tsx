@@ -10,6 +10,7 @@ import {
 } from '../components/forms.tsx';
 import { encodeMessage } from '../messages/message-fields.tsx';
 import type { Job, JobStep } from './job-steps.ts';
+import { WaitDescription } from './wait-description.tsx';
 
 /** Sends a signal to a job. The form starts with the signal that the step `wait` needs. */
 export function SignalDialog({ job, onClose, wait }: DialogProps & { job: Job; wait?: JobStep }) {
@@ -40,6 +41,7 @@ export function SignalDialog({ job, onClose, wait }: DialogProps & { job: Job; w
       submit={submit}
       onClose={onClose}
     >
+      {wait && <WaitDescription step={wait} />}
       <Field
         label="Name"
         hint={

@@ -10,6 +10,7 @@ import { may } from '../session.ts';
 import { FailedChildren } from './failed-children.tsx';
 import type { Job, JobStep } from './job-steps.ts';
 import { StepResult } from './step-result.tsx';
+import { WaitDescription } from './wait-description.tsx';
 
 const DIFFERENCES = {
   added: ['Added', 'The handler called this step where an earlier run had called other steps.'],
@@ -31,6 +32,7 @@ export function StepDetails({ job, step, isOver, onSignal }: Props) {
   return (
     <div class="outcome">
       {step.difference && <Difference difference={step.difference} />}
+      <WaitDescription step={step} />
       {step.children && <FanOut counts={step.children} />}
       {step.children && step.children.failed > 0 && (
         <FailedChildren job={job} step={step.name} failed={step.children.failed} />

@@ -9,6 +9,7 @@ import { DashboardTab } from '../support/dashboard-tab.ts';
 const HOUR_MS = 3_600_000;
 const POLICY = { maxFailures: 2, backoff: { initialMs: HOUR_MS, maxMs: HOUR_MS } };
 const ERROR = 'The provider is <b>unavailable</b>';
+const REQUEST = 'Ship <b>order 7</b>?';
 const WIDTHS = [1280, 360];
 
 const executable = findBrowser();
@@ -26,7 +27,7 @@ withBrowser('A payment outage in a browser', () => {
       if (broken.has(topic)) throw new Error(ERROR);
     };
     if (job.body.step === 'charge') await job.step('charge', charge, POLICY);
-    await job.waitForSignal('approved');
+    await job.waitForSignal('approved', { description: REQUEST });
     return undefined;
   }
 
@@ -81,6 +82,16 @@ withBrowser('A payment outage in a browser', () => {
     await tab.follow('approved');
     await tab.sees('Showing 5 jobs.');
     await checkPage();
+
+    const [job] = await client
+      .topic(topic)
+      .peek({ waitsFor: 'approved' })
+      .then(({ messages }) => messages);
+    await page.goto(`${cluster.url(0)}/ui/#/topics/${topic}/messages/${job?.id}`);
+    await tab.sees(REQUEST);
+    await checkPage();
+    await page.getByRole('button', { name: 'Send signal approved' }).click();
+    await page.getByRole('dialog').getByText(REQUEST).waitFor();
     expect(tab.errors).toEqual([]);
   });
 });

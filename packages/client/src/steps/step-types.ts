@@ -57,6 +57,8 @@ export interface WaitForSignalOptions<Payload = unknown> {
   readonly timeoutMs?: number | undefined;
   /** A Standard Schema validator for the payload. An invalid signal is shown on the job, which keeps waiting. */
   readonly schema?: StandardSchema<unknown, Payload> | undefined;
+  /** What the job asks for, in at most 16 KiB of JSON. Reads of the job show it. A resumed handler does not change it. */
+  readonly description?: string | object | undefined;
 }
 
 /**

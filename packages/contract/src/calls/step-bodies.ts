@@ -23,6 +23,7 @@ import {
   STEP_ERROR_BYTES_MAX,
   STEP_NAME_BYTES_MAX,
   THROWN_AFTER_BYTES_MAX,
+  WAIT_DESCRIPTION_BYTES_MAX,
 } from '../schemas/limits.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
@@ -102,7 +103,7 @@ const FIELDS_BY_KIND: Readonly<Record<(typeof kinds)[number], readonly string[]>
   ],
   call: ['message', 'error', 'caught', 'answered'],
   calls: ['children', 'error', 'caught', 'answered', 'unrelated', 'closed'],
-  signal: ['timeoutMs', 'queue', 'invalid', 'closed'],
+  signal: ['timeoutMs', 'queue', 'description', 'invalid', 'closed'],
   sleep: ['sleepMs', 'closed'],
 };
 
@@ -235,6 +236,10 @@ export const stepUpdateSchema = strictObject({
     queueName.exactOptional(),
     'Makes a new `signal` step take the oldest unread signal that was appended under this name. A queue can have one unfinished wait at a time.',
   ],
+  description: [
+    z.unknown().exactOptional(),
+    `Says what a \`signal\` step asks for, as a string or an object of at most ${WAIT_DESCRIPTION_BYTES_MAX} bytes. A step keeps the first description that it gets.`,
+  ],
   invalid: [
     strictObject({
       order: [wholeNumber(1, COUNT_MAX), 'The `order` that the signal had with this payload.'],
@@ -326,6 +331,10 @@ export const jobStepSchema = object({
     'Time a sleep or a backoff ends, or a wait for a signal times out.',
   ],
   queue: [anyString.exactOptional(), 'Name of the queue from which a wait takes its signal.'],
+  description: [
+    z.unknown().exactOptional(),
+    'What a wait for a signal asks for. The list of steps includes it, and so does a watch event while the wait is pending.',
+  ],
   timedOut: [onlyTrue, 'Present if a wait completed without its signal.'],
   closed: [
     onlyTrue,

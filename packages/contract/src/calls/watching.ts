@@ -68,7 +68,7 @@ const waitSchema = strictObject({
 export const ENDING =
   'A stream that ends early sends an `end` event whose data is an error object. If that error is `retryable`, or the connection breaks, send the request again to any node. A comment arrives at least every two seconds, so a longer silence indicates a broken connection. The first comment gives the interval in milliseconds, as in `:keep-alive 500`.';
 
-const WATCHING = `The first event has the current state, and changes that follow each other closely are combined. A \`done\` event follows the last change. Close an \`EventSource\` when it arrives.\n\nIf the steps exceed 1 MiB, the event has \`truncated: true\`. The steps then have shortened reasons and neither progress nor attempts, and any that still do not fit are left out.\n\n${ENDING}`;
+const WATCHING = `The first event has the current state, and changes that follow each other closely are combined. A \`done\` event follows the last change. Close an \`EventSource\` when it arrives.\n\nIf the steps exceed 1 MiB, the event has \`truncated: true\`. The steps then have shortened reasons and no progress, attempts or descriptions, and any that still do not fit are left out.\n\n${ENDING}`;
 
 const stream = {
   access: 'read',

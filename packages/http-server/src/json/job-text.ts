@@ -1,9 +1,10 @@
 // Serializes the fields of jobs. Results and progress are embedded as they were sent, so that large integers survive.
 import { StringDecoder } from 'node:string_decoder';
 import type { ChildCounts } from '@rrmq/contract/internal';
-import { messageId } from '@rrmq/queue';
+import { type QueueView, messageId } from '@rrmq/queue';
 import {
   type Flow,
+  type FlowStep,
   type JobFields,
   countRedrives,
   explainDroppedResult,
@@ -38,6 +39,18 @@ export function fieldsText(fields: object): string {
   const text = JSON.stringify(fields).slice(1, -1);
   return text === '' ? '' : `,${text}`;
 }
+
+/** Returns the description of a wait as JSON text. `flow` is the own flow of its job. */
+export const findDescription = (
+  { flows }: QueueView,
+  flow: number,
+  { name, durable }: FlowStep,
+): string | undefined =>
+  durable?.descriptionBytes === undefined ? undefined : flows.description(flow, name);
+
+/** Adds a description to a serialized object. It is not parsed, so that its numbers stay exact. */
+export const withDescription = (object: string, description: string | undefined): string =>
+  description === undefined ? object : `${object.slice(0, -1)},"description":${description}}`;
 
 /** The SDKs of release 0.1.0 stop at a dropped result, and show its reason. */
 export const TYPES_REQUIRED_REASON =

@@ -25,6 +25,7 @@ const STEPS = shapeOf({
     result: 'kept',
     resultTypes: 'kept',
     error: shapeOf({ data: 'kept' }),
+    description: 'kept',
     message: shapeOf({ body: 'kept' }),
   }),
 });

@@ -18,7 +18,7 @@ function dropDetails({ durable, ...step }: FlowStep): FlowStep {
   const reason = step.reason?.slice(0, SHORT_REASON_LENGTH).toWellFormed();
   const short = { ...step, progress: undefined, reason };
   if (durable === undefined) return short;
-  const { attempts: _, ...rest } = durable;
+  const { attempts: _attempts, descriptionBytes: _descriptionBytes, ...rest } = durable;
   return { ...short, durable: rest };
 }
 

@@ -58,6 +58,11 @@ export function flowsViewOf(state: QueueState, read: Read): FlowsView {
     childDigests: (flow, position) => read(() => flows.childDigests({ flow, position })),
     child: (flow, position, index) => read(() => readChild(state, { flow, position }, index)),
     result: (flow, position) => read(() => flows.result({ flow, position })),
+    description: (flow, name) =>
+      read(() => {
+        const wait = flows.findStep(flow, { kind: 'signal', name, topic: undefined });
+        return wait && flows.description(wait.id);
+      }),
     unreadSignals: (flow) =>
       (read(() => flows.inbox(flow))?.queues ?? [])
         .map(({ name, unread }) => ({ name, count: unread.length }))

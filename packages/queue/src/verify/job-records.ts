@@ -115,10 +115,16 @@ const partsOf = ({ reservedUntil, job, hasOutput, hasInbox }: FlowRow): number[]
 const payloadsOf = ({ hasResult, durable, digests }: StepRow): number[] => [
   ...(hasResult ? [StepPart.result] : []),
   ...(durable?.hasSpares ? [StepPart.spares] : []),
+  ...(durable?.descriptionBytes ? [StepPart.description] : []),
   ...(digests ? [StepPart.digests] : []),
 ];
 
-const PAYLOAD_PARTS: readonly number[] = [StepPart.result, StepPart.spares, StepPart.digests];
+const PAYLOAD_PARTS: readonly number[] = [
+  StepPart.result,
+  StepPart.spares,
+  StepPart.digests,
+  StepPart.description,
+];
 
 const INDEX_SUM_END = 2 ** 48;
 
@@ -276,6 +282,12 @@ export class JobChecker {
       part !== StepPart.digests ||
         flows.childDigests(id)?.length === sizeOfDigests(flows.step(id) ?? {}),
       `the digests of flow ${id.flow} have the wrong size`,
+    );
+    ensure(
+      part !== StepPart.description ||
+        Buffer.byteLength(flows.description(id) ?? '') ===
+          flows.step(id)?.durable?.descriptionBytes,
+      `a description in flow ${id.flow} has the wrong size`,
     );
     if (flow !== undefined) this.#checkPart(id.flow, flow, part);
     if (flow !== undefined && this.#isCounted(id.flow))

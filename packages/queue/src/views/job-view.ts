@@ -56,6 +56,8 @@ export interface FlowsView {
   childDigests(flow: number, position: number): Buffer | undefined;
   /** Returns the result of a completed step as JSON text. */
   result(flow: number, position: number): Buffer | undefined;
+  /** Returns the description of the `signal` step with this name, as JSON text. */
+  description(flow: number, name: string): string | undefined;
   /** Returns the signal queues of a job that are not empty. */
   unreadSignals(flow: number): { readonly name: string; readonly count: number }[];
 }
@@ -212,6 +214,8 @@ export interface DurableStep {
   readonly rank?: StepRank;
   /** The latest error that the handler has thrown outside a step after it had made this call. */
   readonly thrownAfter?: string;
+  /** The size of a wait's description, which has its own row so that reading all steps stays cheap. */
+  readonly descriptionBytes?: number;
   /** Set once the handler has made another call or completed after a child's failure that is not `caught`. */
   readonly answered?: true;
   /** The latest difference that a worker has reported. */

@@ -230,6 +230,8 @@ function hashFlows(hash: RunningHash, machine: QueueMachine): void {
       const { rank } = step.durable;
       if (rank !== undefined) hashText(hash, `${rank.call} ${rank.result}`);
       if (step.durable.thrownAfter !== undefined) hashText(hash, step.durable.thrownAfter);
+      const { descriptionBytes } = step.durable;
+      if (descriptionBytes !== undefined) hashText(hash, `described in ${descriptionBytes}`);
       if (step.durable.answered) hashText(hash, 'answered');
       if (step.durable.closed) hashText(hash, 'closed');
     }

@@ -130,6 +130,12 @@ export function recordSteps(
     if (behind) durable.behind = true;
     else delete durable.behind;
   }
+  for (const { description, ...key } of steps) {
+    const step = findStep(job, key);
+    if (step === undefined || description === undefined) continue;
+    step.description ??= description;
+    step.durable.descriptionBytes = Buffer.byteLength(step.description);
+  }
   for (const { thrownAfter, answered, ...key } of steps) {
     const { durable } = findStep(job, key) ?? {};
     if (thrownAfter !== undefined && durable !== undefined) durable.thrownAfter = thrownAfter;

@@ -48,7 +48,10 @@ export function listFlows(flows: StoredFlows): ListedFlow[] {
       );
       const result = flows.result(flow.number, position);
       const digests = flows.childDigests(flow.number, position);
-      return { ...step, position, durable: shared, result, listed, ...(digests && { digests }) };
+      const description =
+        durable?.kind === 'signal' && 'name' in step && flows.description(flow.number, step.name);
+      const payloads = { result, ...(digests && { digests }), ...(description && { description }) };
+      return { ...step, position, durable: shared, listed, ...payloads };
     }),
   }));
 }
@@ -217,6 +220,11 @@ export function flowsViewOf(state: ReferenceState): StoredFlows {
     },
     childDigests: (flow, position) => stepAt(flow, position)?.call?.digests?.each,
     result: (flow, position) => stepAt(flow, position)?.result,
+    description: (flow, name) =>
+      state.flows
+        .get(flow)
+        ?.job?.calls.find((step) => step.durable.kind === 'signal' && step.name === name)
+        ?.description,
     unreadSignals: (flow) =>
       (state.flows.get(flow)?.job?.queues ?? []).flatMap(({ name, unread }) =>
         unread.length > 0 ? { name, count: unread.length } : [],

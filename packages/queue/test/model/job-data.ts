@@ -28,7 +28,7 @@ function sizeOfStep(step: ModelStep): number {
   return (
     overhead +
     children +
-    sizeOfAll([durable?.thrownAfter]) +
+    sizeOfAll([durable?.thrownAfter, step.description]) +
     (step.call?.digests?.each.length ?? 0) +
     sizeOfAll([name, reason, kept, result, durable?.error, ...spares, ...reasons])
   );

@@ -192,6 +192,8 @@ export interface ModelStep {
   isForgotten?: true;
   /** The later payloads of a signal, oldest first. */
   spares?: Buffer[];
+  /** What a wait for a signal asks for. */
+  description?: string;
   durable?: DurableModelStep['durable'];
   call?: ModelCall | undefined;
   /** The `calls` step that the step is a child of. */

@@ -767,6 +767,11 @@ const version28: Row[] = [
     },
   ],
   [
+    'record-steps with the description of a wait',
+    `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 02 00 00 0200 02000000 7b7d`,
+    { kind: 'record-steps', ...LEASE, steps: [{ name: 'a', kind: 'signal', description: '{}' }] },
+  ],
+  [
     'record-steps with a thrown error',
     `01 29 0000 ${LEASE_HEX} 01000000 10 01000000 61 00 00 04 00 0100 02000000 6e6f`,
     {

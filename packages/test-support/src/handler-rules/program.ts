@@ -68,13 +68,19 @@ type DurableCall =
     } & ChildOptions)
   | { readonly sleep: string; readonly ms: number }
   /** Returns the payload or `timeout`. With `schema`, only a number is valid. */
-  | { readonly signal: string; readonly timeoutMs?: number; readonly schema?: 'number' }
+  | {
+      readonly signal: string;
+      readonly timeoutMs?: number;
+      readonly schema?: 'number';
+      readonly description?: string | object;
+    }
   /**
    * Loops over `job.signals`, runs `do` for each payload, and returns the list of payloads. It leaves the loop after `max`
    * of them. In `do`, every `$` in a string is replaced by the payload, as in `{ "step": "answer-$" }`.
    */
   | {
       readonly signals: string;
+      readonly description?: string | object;
       readonly timeoutMs?: number;
       readonly schema?: 'number';
       readonly max?: number;

@@ -13,7 +13,7 @@ import { type Column, field } from '../../terminal/drawing.ts';
 import { colorsOf, onOneLine } from '../../terminal/text.ts';
 import { formatBytes, formatSpan } from '../../units.ts';
 import { describeChildren } from './child-counts.ts';
-import { reasonLines, valueLines } from './row-details.ts';
+import { descriptionText, reasonLines, valueLines } from './row-details.ts';
 
 const BAR_WIDTH = 16;
 
@@ -66,6 +66,9 @@ function describeWait({
   return kind === 'signal' ? `waiting for signal "${queue}"${end}` : `sleeping${end}`;
 }
 
+const describeRequest = ({ description }: JobStep): string | undefined =>
+  description === undefined ? undefined : descriptionText(description);
+
 const describeOmittedResult = ({ resultBytes }: JobStep): string | undefined =>
   resultBytes === undefined
     ? undefined
@@ -89,7 +92,7 @@ function describeAttempts(step: JobStep): string[] {
   });
 }
 
-/** Returns one row of plain output for each step of a job in `topic`, followed by rows for its attempts and its difference. */
+/** Returns one row of plain output for each step of a job in `topic`, followed by rows for its attempts, description and difference. */
 export function stepFacts(steps: readonly JobStep[], topic: string): Facts {
   const showsTopics = hasForeignSteps(steps, topic);
   return steps.flatMap((step): Facts => {
@@ -107,6 +110,7 @@ export function stepFacts(steps: readonly JobStep[], topic: string): Facts {
     return [
       [`step ${step.name}`, parts.filter(Boolean).join(', ')],
       ...describeAttempts(step).map((text) => [`attempt ${step.name}`, text] as const),
+      [`description ${step.name}`, describeRequest(step)],
       [`difference ${step.name}`, describeDifference(step)],
     ];
   });
@@ -155,6 +159,7 @@ export function timelineText(
     const notes = [
       describeDifference(step),
       describeWait(step),
+      describeRequest(step),
       describeOmittedResult(step),
     ].filter((note) => note !== undefined);
     const attempts = describeAttempts(step);

@@ -339,7 +339,11 @@ async function hold(op: Having<'hold'>, scope: Scope): Promise<unknown> {
 
 async function readSignals(op: Having<'signals'>, scope: Scope): Promise<unknown[]> {
   const payloads: unknown[] = [];
-  const options = { timeoutMs: op.timeoutMs, schema: op.schema && NUMBER };
+  const options = {
+    timeoutMs: op.timeoutMs,
+    schema: op.schema && NUMBER,
+    ...(op.description !== undefined && { description: op.description }),
+  };
   for await (const payload of getDelivery(scope).signals(op.signals, options)) {
     const body = JSON.stringify(op.do ?? []).replaceAll('$', String(payload));
     await run(JSON.parse(body) as Program, scope);
@@ -380,6 +384,7 @@ function run(op: Program, scope: Scope): unknown {
     const wait = job().waitForSignal(op.signal, {
       timeoutMs: op.timeoutMs,
       schema: op.schema && NUMBER,
+      ...(op.description !== undefined && { description: op.description }),
     });
     return op.timeoutMs === undefined ? wait : wait.then((payload) => payload ?? 'timeout');
   }

@@ -210,13 +210,15 @@ class AsyncJob(BaseJob[Body]):
         await self._durable().sleep(name, duration)
 
     async def wait_for_signal(
-        self, name: str, timeout: Duration | None = None, *, schema: object = None
+        self, name: str, timeout: Duration | None = None, *, schema: object = None, description: object = None
     ) -> Any:
         """Waits for a signal, and returns its payload or raises `SignalTimeout`.
 
         Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
+        `description` says what the job asks for, as a string or an object of at most 16 KiB as JSON. Reads of
+        the job show it, and a resumed handler does not change it.
         """
-        return await self._durable().wait_for_signal(name, timeout, Schema(schema))
+        return await self._durable().wait_for_signal(name, timeout, Schema(schema), description)
 
     async def race(
         self, name: str, branches: Mapping[str, Awaitable[Any]], *, cancel_losers: bool = False
@@ -235,14 +237,16 @@ class AsyncJob(BaseJob[Body]):
         return await self._durable().race(name, branches, closable)
 
     def signals(
-        self, name: str, timeout: Duration | None = None, *, schema: object = None
+        self, name: str, timeout: Duration | None = None, *, schema: object = None, description: object = None
     ) -> AsyncIterator[Any]:
         """Yields the payloads of the signals that are sent with `append=True`, in order.
 
         The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
         If you cancel the task, its wait stays open, and the next loop gets that wait's signal or timeout.
         """
-        return AsyncSignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
+        return AsyncSignalLoop(
+            partial(self._durable().take_signal, name, timeout, Schema(schema), description)
+        )
 
     async def update(
         self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None

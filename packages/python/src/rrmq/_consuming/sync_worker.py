@@ -241,19 +241,25 @@ class Job(BaseJob[Body]):
         """
         self._durable().sleep(name, duration)
 
-    def wait_for_signal(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Any:
+    def wait_for_signal(
+        self, name: str, timeout: Duration | None = None, *, schema: object = None, description: object = None
+    ) -> Any:
         """Waits for a signal, and returns its payload or raises `SignalTimeout`.
 
         Pydantic validates the payload against `schema`, if given. The wait ignores an invalid signal.
+        `description` says what the job asks for, as a string or an object of at most 16 KiB as JSON. Reads of
+        the job show it, and a resumed handler does not change it.
         """
-        return self._durable().wait_for_signal(name, timeout, Schema(schema))
+        return self._durable().wait_for_signal(name, timeout, Schema(schema), description)
 
-    def signals(self, name: str, timeout: Duration | None = None, *, schema: object = None) -> Iterator[Any]:
+    def signals(
+        self, name: str, timeout: Duration | None = None, *, schema: object = None, description: object = None
+    ) -> Iterator[Any]:
         """Yields the payloads of the signals that are sent with `append=True`, in order.
 
         The loop ends when no signal arrives within `timeout`. It skips signals that do not match `schema`.
         """
-        return SignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema)))
+        return SignalLoop(partial(self._durable().take_signal, name, timeout, Schema(schema), description))
 
     def update(
         self, *, body: Body = UNCHANGED, priority: int | None = None, content_type: str | None = None

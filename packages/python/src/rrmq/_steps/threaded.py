@@ -88,16 +88,18 @@ class ThreadCaller(Caller):
         with self._calling(self._prepare_wait(self._create_sleep(name, duration, inbox.put))):
             self._receive(inbox.get())
 
-    def wait_for_signal(self, name: str, timeout: Duration | None, schema: Schema) -> Any:
+    def wait_for_signal(
+        self, name: str, timeout: Duration | None, schema: Schema, description: object
+    ) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        with self._calling(self._prepare_wait(self._create_signal(name, timeout, inbox.put))):
+        with self._calling(self._prepare_wait(self._create_signal(name, timeout, description, inbox.put))):
             while not (payloads := self._receive_signal(inbox.get(), schema)):
                 pass
         return payloads[0]
 
-    def take_signal(self, queue: str, timeout: Duration | None, schema: Schema) -> Any:
+    def take_signal(self, queue: str, timeout: Duration | None, schema: Schema, description: object) -> Any:
         inbox: SimpleQueue[Reply] = SimpleQueue()
-        with self._reading(queue, timeout, inbox.put) as call:
+        with self._reading(queue, timeout, description, inbox.put) as call:
             self._open_wait(call)
             while not (payloads := self._receive_signal(inbox.get(), schema)):
                 pass

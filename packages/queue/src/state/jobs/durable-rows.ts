@@ -25,6 +25,7 @@ import {
   STEP_ATTEMPTS_MAX,
   STEP_ERROR_BYTES_MAX,
   THROWN_AFTER_BYTES_MAX,
+  WAIT_DESCRIPTION_BYTES_MAX,
 } from '../../limits.ts';
 import { JOB_ID, STEP_NAME, STEP_POSITION } from '../../message/job-fields.ts';
 import { TOPIC_NAME } from '../../settings/topic-settings.ts';
@@ -56,6 +57,7 @@ export interface DurableRow extends Omit<DurableStep, 'phase' | 'closed'> {
 
 export const STEP_ERROR = textWithin(1, STEP_ERROR_BYTES_MAX);
 export const THROWN_AFTER = textWithin(1, THROWN_AFTER_BYTES_MAX);
+export const WAIT_DESCRIPTION = textWithin(1, WAIT_DESCRIPTION_BYTES_MAX);
 export const STEP_RANK = flagged<StepRank>({ call: U64, result: optional(1, U64) });
 export const SPARES = listOf(u32Within(1, SPARE_SIGNALS_MAX), RESULT);
 
@@ -153,11 +155,12 @@ const EXTRAS = flagged<Extras>({
 });
 const USED_EXTRAS = where(EXTRAS, hasExtras);
 
-type RowAdditions = Pick<DurableRow, 'thrownAfter' | 'answered'>;
+type RowAdditions = Pick<DurableRow, 'thrownAfter' | 'descriptionBytes' | 'answered'>;
 
 /** The fields of cluster version 28 and later. A new field takes the next flag. */
 export const ROW_ADDITIONS = additions<RowAdditions>({
   thrownAfter: optional(1, THROWN_AFTER),
+  descriptionBytes: optional(2, u32Within(1, WAIT_DESCRIPTION_BYTES_MAX)),
   answered: optional(64, oneOf([true])),
 });
 

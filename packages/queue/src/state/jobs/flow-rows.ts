@@ -51,7 +51,7 @@ import {
   type ChildParts,
   STORED_CALL_DIGESTS,
 } from './child-rows.ts';
-import { DURABLE_ROW, type DurableRow, INBOX, SPARES } from './durable-rows.ts';
+import { DURABLE_ROW, type DurableRow, INBOX, SPARES, WAIT_DESCRIPTION } from './durable-rows.ts';
 import { FLOW_SIZE } from './job-data.ts';
 import { CHECKED_HEAD, CHECKED_PAGE, STEP_OUTPUT, type StepOutput } from './output-rows.ts';
 import { SEARCH_PASS, SEARCH_PATH, SUSPECT } from './search-rows.ts';
@@ -495,6 +495,7 @@ export const StepPart = {
   searchPass: 12,
   searchPath: 13,
   suspect: 14,
+  description: 15,
 } as const;
 const PART_LAYOUTS: readonly Layout<unknown>[] = [
   STEP_ROW,
@@ -512,6 +513,7 @@ const PART_LAYOUTS: readonly Layout<unknown>[] = [
   SEARCH_PASS,
   SEARCH_PATH,
   SUSPECT,
+  WAIT_DESCRIPTION,
 ];
 
 /** Decodes a `flowStep` row. Returns `undefined` for a valid row that does not hold a step. */

@@ -21,7 +21,7 @@ import type { Flow, FlowIdentity, StepKind } from '../../views/job-view.ts';
 import { Decoded, OrderedRows, type Rows } from '../persistence/rows.ts';
 import { LARGE_RESULT, RESULT } from './attempts.ts';
 import { CHILD_DIGESTS } from './child-rows.ts';
-import { INBOX, type Inbox, SPARES } from './durable-rows.ts';
+import { INBOX, type Inbox, SPARES, WAIT_DESCRIPTION } from './durable-rows.ts';
 import { FlowBacklog } from './flow-backlog.ts';
 import {
   FLOW_IDENTITY,
@@ -398,13 +398,24 @@ export class Flows {
     this.deletePayloads(id, step);
   }
 
-  /** Deletes the result, the spare payloads and the digests of a step. */
+  /** Deletes the result, the spare payloads, the description and the digests of a step. */
   deletePayloads(id: StepId, step: StepRow): void {
     if (step.hasResult) this.deleteResult(id);
     this.setSpares(id, step, []);
+    if (step.durable?.descriptionBytes !== undefined)
+      this.#delete(this.#stepKey(id, StepPart.description));
     if (step.digests === undefined) return;
     this.#charge(id, -sizeOfDigests(step));
     this.#delete(this.#stepKey(id, StepPart.digests));
+  }
+
+  description(id: StepId): string | undefined {
+    return this.#rows.read(this.#stepKey(id, StepPart.description), WAIT_DESCRIPTION);
+  }
+
+  /** Stores the description of a wait. The caller must also set its `descriptionBytes`, which counts against the topic. */
+  addDescription(id: StepId, json: string): void {
+    this.#add(this.#stepKey(id, StepPart.description), toBytes(WAIT_DESCRIPTION, json));
   }
 
   childDigests(id: StepId): Buffer | undefined {

@@ -128,12 +128,13 @@ interface SizedStep {
   readonly settledAs?: { readonly reason: string } | undefined;
 }
 
-/** Returns the size of a step without its payloads. The first step also stands for its flow. */
+/** Returns the size of a step with its description, but without its payloads. The first step also stands for its flow. */
 export function sizeOfStep(position: number, step: SizedStep): number {
   const { name, reason, durable, settledAs } = step;
   if (durable?.phase === 'forgotten') return STEP_OVERHEAD_BYTES;
   let bytes = textBytes(name) + textBytes(reason) + textBytes(durable?.error);
   if (durable?.thrownAfter !== undefined) bytes += textBytes(durable.thrownAfter);
+  bytes += durable?.descriptionBytes ?? 0;
   if (settledAs !== undefined) bytes += textBytes(settledAs.reason);
   for (const attempt of durable?.attempts ?? []) bytes += textBytes(attempt.reason);
   return bytes + STEP_OVERHEAD_BYTES + (position === 0 ? FLOW_OVERHEAD_BYTES : 0);
