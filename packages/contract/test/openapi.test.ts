@@ -35,7 +35,7 @@ describe('The OpenAPI document', () => {
     expect(names).toEqual(new Set(Object.keys(components.schemas)));
   });
 
-  it('has no untyped values except bodies, results, their types and progress', () => {
+  it('has no untyped values except bodies, results, their types, descriptions and progress', () => {
     const open = Object.entries(components.schemas).flatMap(([name, schema]) =>
       [...within(schema)].flatMap(({ properties = {} }) =>
         Object.entries(properties)
@@ -61,9 +61,11 @@ describe('The OpenAPI document', () => {
       'ListChildrenReply.result',
       'ListChildrenReply.resultTypes',
       'ListStepsReply.data',
+      'ListStepsReply.description',
       'ListStepsReply.result',
       'ListStepsReply.resultTypes',
       'Message.body',
+      'Message.description',
       'Message.progress',
       'Message.result',
       'Message.resultTypes',
@@ -73,10 +75,12 @@ describe('The OpenAPI document', () => {
       'PublishFlowRequest.body',
       'PutScheduleRequest.body',
       'RecordStepsReply.data',
+      'RecordStepsReply.description',
       'RecordStepsReply.result',
       'RecordStepsReply.resultTypes',
       'RecordStepsRequest.body',
       'RecordStepsRequest.data',
+      'RecordStepsRequest.description',
       'RecordStepsRequest.result',
       'RecordStepsRequest.resultTypes',
       'Schedule.body',
@@ -87,6 +91,7 @@ describe('The OpenAPI document', () => {
       'Settlements.result',
       'Settlements.resultTypes',
       'StepChanges.data',
+      'StepChanges.description',
       'StepChanges.result',
       'StepChanges.resultTypes',
       'UpdateJobRequest.body',

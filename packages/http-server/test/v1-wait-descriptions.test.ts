@@ -42,7 +42,7 @@ describe('the description of a wait', () => {
     await t.ok('POST', 'topics/orders/steps', body, { 'Content-Type': 'application/json' });
     using stream = await t.watch(JOB);
     expect(await stream.next()).toHaveProperty('steps.0.description.id');
-    expect(t.node.queue.flows.description(1, 'a')).toContain('12345678901234567891');
+    expect((await t.node.call('GET', `/v1/${JOB}`)).text).toContain('12345678901234567891');
   });
 
   it.each([

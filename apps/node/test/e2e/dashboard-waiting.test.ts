@@ -83,10 +83,7 @@ withBrowser('A payment outage in a browser', () => {
     await tab.sees('Showing 5 jobs.');
     await checkPage();
 
-    const [job] = await client
-      .topic(topic)
-      .peek({ waitsFor: 'approved' })
-      .then(({ messages }) => messages);
+    const { value: job } = await client.topic(topic).peek({ waitsFor: 'approved' }).next();
     await page.goto(`${cluster.url(0)}/ui/#/topics/${topic}/messages/${job?.id}`);
     await tab.sees(REQUEST);
     await checkPage();
