@@ -86,6 +86,7 @@ const ALTERNATIVES = [
 
 /** The kinds and fields of valid steps that random combinations of fields almost never produce. */
 const STEP_FORMS: readonly (readonly [string, readonly string[]])[] = [
+  ['signal', ['description']],
   ['run', ['error', 'reopen', 'attempt']],
   ['run', ['error', 'retryInMs']],
   ['run', ['error', 'exhausted']],
