@@ -57,6 +57,8 @@ export interface WaitForSignalOptions<Payload = unknown> {
   readonly timeoutMs?: number | undefined;
   /** A Standard Schema validator for the payload. An invalid signal is shown on the job, which keeps waiting. */
   readonly schema?: StandardSchema<unknown, Payload> | undefined;
+  /** What the job asks for, in at most 16 KiB of JSON. Reads of the job show it. A resumed handler does not change it. */
+  readonly description?: string | object | undefined;
 }
 
 /**
@@ -78,6 +80,12 @@ export interface StepPolicy {
         readonly jitter?: number | undefined;
       }
     | undefined;
+  /**
+   * Returns whether an error, including a `TimeoutError`, is worth retrying. Any other error is final at once. Without
+   * `maxFailures`, the step gets at least 4 attempts. A `RetryLater` is always retried, and if the attempts run out, the
+   * handler gets its `cause`. If this function throws, its error goes to `onError`, and the step is retried.
+   */
+  readonly retryOn?: ((error: unknown) => boolean) | undefined;
   /** Time limit for one attempt, in milliseconds. The attempt then fails with a `TimeoutError`. Default: no limit. */
   readonly timeoutMs?: number | undefined;
 }
