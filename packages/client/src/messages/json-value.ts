@@ -3,6 +3,7 @@ import {
   OUTPUT_VALUE_BYTES_MAX,
   PROGRESS_BYTES_MAX,
   RESULT_BYTES_MAX,
+  TYPED_RESULT_BYTES_MAX,
 } from '@rrmq/contract';
 import { invalidCall } from '../common/error.ts';
 import { utf8Length } from '../platform/bytes.ts';
@@ -40,8 +41,16 @@ export class RawJson {
  */
 export function encodeResult(result: unknown): TypedJson {
   const text = findRawText(result);
-  const typed = text === undefined ? encodeTyped(result) : { json: text };
-  checkJson('result', typed.json, LARGE_RESULT_BYTES_MAX);
+  // As in a body, bytes count with their own size.
+  let addedBytes = 0;
+  const typed: TypedJson =
+    text === undefined ? encodeTyped(result, (bytes) => (addedBytes += bytes)) : { json: text };
+  checkJson('result', typed.json, Infinity);
+  checkSize('result', typed.json, LARGE_RESULT_BYTES_MAX, addedBytes);
+  if (typed.resultTypes !== undefined) {
+    const stored = typed.json + JSON.stringify(typed.resultTypes);
+    checkSize('result with its types', stored, TYPED_RESULT_BYTES_MAX);
+  }
   return typed;
 }
 
@@ -86,8 +95,12 @@ function checkJson(name: string, json: string, bytesMax: number, depthMax = DEPT
     const text = `The ${name} is nested more than ${depthMax} levels deep. Flatten it, or send it as a string.`;
     throw invalidCall('invalid-body', text);
   }
-  if (fits(json, bytesMax)) return json;
-  const text = `The ${name} is ${utf8Length(json)} bytes as JSON, but the limit is ${bytesMax}. Store the data elsewhere and use a reference.`;
+  return checkSize(name, json, bytesMax);
+}
+
+function checkSize(name: string, json: string, bytesMax: number, uncountedBytes = 0): string {
+  if (fits(json, bytesMax + uncountedBytes)) return json;
+  const text = `The ${name} is ${utf8Length(json) - uncountedBytes} bytes${uncountedBytes > 0 ? '' : ' as JSON'}, but the limit is ${bytesMax}. Store the data elsewhere and use a reference.`;
   throw invalidCall('body-too-large', text);
 }
 

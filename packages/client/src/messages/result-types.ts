@@ -54,10 +54,10 @@ const RESTORERS = new Map<string, (json: never) => unknown>([
 ]);
 
 /**
- * Serializes a result with its types.
+ * Serializes a result with its types. `onBase64` learns how much longer the JSON of a binary value is than its bytes.
  * @throws {RrmqError} `invalid-body` if data would be lost.
  */
-export function encodeTyped(value: unknown): TypedJson {
+export function encodeTyped(value: unknown, onBase64?: (addedBytes: number) => void): TypedJson {
   let gaps: Gaps | undefined;
   let typesRequired = false;
   let position = -1;
@@ -82,7 +82,9 @@ export function encodeTyped(value: unknown): TypedJson {
       const bytes = ArrayBuffer.isView(given)
         ? new Uint8Array(given.buffer, given.byteOffset, given.byteLength)
         : new Uint8Array(given);
-      return mark('readUInt8' in given ? 'Buffer' : tag, encodeBase64(bytes));
+      const base64 = encodeBase64(bytes);
+      onBase64?.(base64.length + '""'.length - bytes.length);
+      return mark('readUInt8' in given ? 'Buffer' : tag, base64);
     }
     if (tag === 'Date' && Date.parse(serialized as string) === Number(given))
       return mark(tag, serialized);

@@ -1,4 +1,9 @@
-import { BODY_BYTES_MAX, MESSAGES_PER_CALL_MAX, RESULT_BYTES_MAX } from '@rrmq/contract';
+import {
+  BODY_BYTES_MAX,
+  MESSAGES_PER_CALL_MAX,
+  RESULT_BYTES_MAX,
+  TYPED_RESULT_BYTES_MAX,
+} from '@rrmq/contract';
 import { RrmqError, invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -15,11 +20,8 @@ import {
 } from './addressed-message.ts';
 import { type Publishing, isList } from './publishing.ts';
 
-/** Maximum size of the result and the follow-up messages of one ack. The rest of the request holds the token. */
-const PAYLOAD_BYTES_MAX = BODY_BYTES_MAX - 1024;
-
-/** Maximum size of the follow-up messages of one ack. It leaves room for any result that is not large. */
-export const BYTES_MAX = PAYLOAD_BYTES_MAX - RESULT_BYTES_MAX;
+/** Maximum size of the follow-up messages of one ack. It leaves room for the token, and for any result that is not large. */
+export const BYTES_MAX = BODY_BYTES_MAX - 1024 - RESULT_BYTES_MAX;
 
 /** A message that is published atomically with an ack. */
 export interface FollowUp<Body = unknown> extends Omit<NewMessage<Body>, 'recovered'> {
@@ -104,11 +106,12 @@ export class FollowUps {
     if (this.#messages.length === 0) return plain;
     const bytes = (plain?.bytes ?? 0) + this.#bytes;
     const hasLargeResult = plain?.hasLargeResult === true;
-    if (hasLargeResult && bytes > PAYLOAD_BYTES_MAX) {
-      const text = `The result and the follow-up messages are ${bytes} bytes, but the limit for one ack is ${PAYLOAD_BYTES_MAX}. Store the data elsewhere and use references.`;
+    const list = this.#messages.map(({ members }) => `{${members}}`).join(',');
+    const sentBytes = plain?.hasLargeResult === true ? plain.bytes + utf8Length(list) : 0;
+    if (sentBytes > TYPED_RESULT_BYTES_MAX) {
+      const text = `The result and the follow-up messages are ${sentBytes} bytes, but the limit for one ack is ${TYPED_RESULT_BYTES_MAX}. Store the data elsewhere and use references.`;
       throw invalidCall('body-too-large', text);
     }
-    const list = this.#messages.map(({ members }) => `{${members}}`).join(',');
     const validations = this.#messages.flatMap(({ validation }) => validation ?? []);
     return {
       members: `${plain?.members ?? ''},"publish":[${list}]`,

@@ -1,7 +1,7 @@
 // The fields that accompany or replace the result of a job or a step.
 import * as z from 'zod';
 import { anyString, object, strictObject } from '../schemas/fields.ts';
-import { RESULT_TYPES_BYTES_MAX } from '../schemas/limits.ts';
+import { TYPED_RESULT_BYTES_MAX } from '../schemas/limits.ts';
 
 const droppedResultFields = {
   reason: [anyString, 'Why the result could not be stored.'],
@@ -18,7 +18,7 @@ export const newDroppedResultSchema = strictObject(droppedResultFields);
 export const newResultTypeFields = {
   resultTypes: [
     z.unknown().exactOptional(),
-    `Tells an SDK how to restore the types of \`result\`, such as dates. It is any JSON value of at most ${RESULT_TYPES_BYTES_MAX} bytes, and is ignored without a \`result\`.`,
+    `Tells an SDK how to restore the types of \`result\`, such as dates. It is any JSON value, and is ignored without a \`result\`. To leave room for base64, the two fields then share a limit of ${TYPED_RESULT_BYTES_MAX} bytes.`,
   ],
   typesRequired: [
     z.literal(true, 'must be true').exactOptional(),

@@ -14,10 +14,13 @@ export const encodedBytesMax = (bytesMax: number): number =>
 /** The deepest message body is that of a child in `jobs[].steps[].message`, or of a follow-up in `settle.ack[].publish[]`. */
 const DEPTH_MAX = 7;
 
+/** Results have their own limit, so they count only toward the size of the encoded request. */
+const RESULT_FIELDS = new Set(['result', 'resultTypes']);
+
 interface BodySizes {
   /** Size of the message bodies as they are stored. */
   stored: number;
-  /** Size of the message bodies in the request. */
+  /** Size of the message bodies and the results in the request. */
   sent: number;
 }
 
@@ -31,7 +34,8 @@ function addBodies(value: unknown, sizes: BodySizes, depth: number): void {
     } else if (name === 'body' && field instanceof JsonBytes) {
       sizes.stored += field.length;
       sizes.sent += field.length;
-    } else addBodies(field, sizes, depth - 1);
+    } else if (RESULT_FIELDS.has(name) && field instanceof JsonBytes) sizes.sent += field.length;
+    else addBodies(field, sizes, depth - 1);
   }
 }
 

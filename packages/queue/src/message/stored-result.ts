@@ -40,6 +40,13 @@ export const requiresTypes = (stored: Buffer | undefined): boolean =>
 export const isTypedResult = (stored: Buffer | undefined): boolean =>
   hasTag(stored, TYPED_TAG) || requiresTypes(stored);
 
+/** The size of the largest result in a cluster without `bodySizedResults`. */
+const FORMER_RESULT_BYTES_MAX = 1_048_576;
+
+/** Returns whether only a cluster with `bodySizedResults` can read a result. */
+export const isBodySizedResult = (stored: { readonly length: number } | undefined): boolean =>
+  stored !== undefined && stored.length > FORMER_RESULT_BYTES_MAX;
+
 /** Returns the JSON of the types of a typed result. */
 export const readResultTypes = (stored: Buffer): Buffer =>
   stored.subarray(TYPED_TAG.length, stored.indexOf(SEPARATOR));

@@ -6,7 +6,7 @@ import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { incomingOf } from '../message/incoming-message.ts';
 import { messagesFeature, typedCostOf } from '../message/job-fields.ts';
 import { type Message, type MessageMeta, reservedIdOf } from '../message/message.ts';
-import { isDroppedResult, isTypedResult } from '../message/stored-result.ts';
+import { isBodySizedResult, isDroppedResult, isTypedResult } from '../message/stored-result.ts';
 import { TokenPart } from '../state/client-tokens.ts';
 import type { DedupRecord } from '../state/dedup/dedup.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
@@ -431,6 +431,8 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
     case 'dead':
       return newerFeature(value.timing ? 'jobIdentity' : 'base', messagesFeature([value.message]));
     case 'completed':
+      if (value.some(({ completion }) => isBodySizedResult(completion.result)))
+        return 'bodySizedResults';
       if (value.some(({ completion }) => isTypedResult(completion.result))) return 'typedResults';
       return newerFeature(
         value.some(({ completion }) => isDroppedResult(completion.result))
@@ -482,6 +484,7 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
       // All features of one version are equivalent here.
       if (value?.durable && ROW_ADDITIONS.isUsedBy(value.durable)) return 'thrownErrors';
       if (value?.digests !== undefined) return 'childDigests';
+      if (isBodySizedResult({ length: value?.largeResultBytes ?? 0 })) return 'bodySizedResults';
       if ((value?.durable?.strict ?? value?.durable?.guarded) !== undefined) return 'strictSteps';
       if (value?.durable?.closedAfter !== undefined) return 'closedWaits';
       if (value?.durable?.rank !== undefined) return 'stepRanks';

@@ -228,6 +228,10 @@ class Settler:
         if code == "member-outdated" and settlement.kind in ("ack", "nack", "reject"):
             self._blocked.pop(settlement, None)
             return self.unsent.append(postpone(delivery, self._topic, Outdated(reason)))
+        if code == "body-too-large" and settlement.drop_result:
+            # A proxy or the follow-ups leave no room for the result, and a retry would repeat finished work.
+            self._blocked.pop(settlement, None)
+            return self.unsent.append(settlement.drop_result(ValueError(detail)))
         is_blocked = code in BLOCKED_CODES or code == "disk-full"
         is_expected = code == "cancelled" or (code in LOST_CODES and delivery.is_revocable)
         is_failure = settlement.kind == "ack" and not (is_blocked or code in LOST_CODES)

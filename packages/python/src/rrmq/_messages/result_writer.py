@@ -28,13 +28,14 @@ from .._common.contract import (
     JSON_DEPTH_MAX,
     LARGE_RESULT_BYTES_MAX,
     REASON_BYTES_MAX,
-    RESULT_TYPES_BYTES_MAX,
+    RESULT_BYTES_MAX,
+    TYPED_RESULT_BYTES_MAX,
 )
 from .._common.json import JSON_SCALARS, Json, check_depth, is_plain
 from .._common.missing import ContainsMissing, Missing
 from .._common.models import get_field_infos, get_fields, get_output_key, list_missing_fields
 from .._common.schema import to_json
-from .codec import check_json_size, with_field
+from .codec import with_field
 
 # A request puts up to four levels around a result.
 DEPTH_MAX = JSON_DEPTH_MAX - 4
@@ -77,6 +78,11 @@ class EncodedResult(NamedTuple):
     def drop(error: Exception) -> "EncodedResult":
         """Returns what a step records in place of a result that cannot be stored."""
         return EncodedResult(fields={"droppedResult": {"reason": str(error)[: REASON_BYTES_MAX // 4]}})
+
+    @property
+    def may_be_newer(self) -> bool:
+        """Whether the result may need the cluster feature `typedResults` or `bodySizedResults`."""
+        return bool(self.fields) or len(self.data) > RESULT_BYTES_MAX
 
     def add_to(self, item: bytes) -> bytes:
         """Adds the result to an encoded ack or step update."""
@@ -150,6 +156,8 @@ class _Writer:
         self.gaps: dict[str, list[int]] = defaultdict(list)
         # Whether release 0.1.0 would have refused the value, so that its workers must not read the JSON.
         self.is_required = False
+        # How much longer the JSON of the binary values is than their bytes.
+        self.added_bytes = 0
         self._position = 0
         self._latest: dict[str, int] = {}
 
@@ -175,7 +183,10 @@ class _Writer:
             return [self.convert(each) for each in value]
         if isinstance(value, bytes | bytearray | memoryview):
             self._require("bytearray" if isinstance(value, bytearray) else "bytes")
-            return base64.b64encode(bytes(value)).decode()
+            data = bytes(value)
+            text = base64.b64encode(data).decode()
+            self.added_bytes += len(text) + len('""') - len(data)
+            return text
         if isinstance(value, timedelta):
             self._require("timedelta")
             return _format_duration(value)
@@ -339,11 +350,15 @@ def encode_result(value: object, form: object = ...) -> EncodedResult:
     except RecursionError:
         to_json(value)  # This names a circular reference.
         raise ValueError("The value is nested too deeply. Flatten it.") from None
-    check_depth(check_json_size(data, LARGE_RESULT_BYTES_MAX), DEPTH_MAX)
+    # As in a body, bytes count with their own size.
+    if (size := len(data) - writer.added_bytes) > LARGE_RESULT_BYTES_MAX:
+        unit = "bytes" if writer.added_bytes else "bytes as JSON"
+        raise ValueError(f"The value has {size} {unit}, but the limit is {LARGE_RESULT_BYTES_MAX}.")
+    check_depth(data, DEPTH_MAX)
     if not writer.gaps:
         return EncodedResult(data)
     types = {"python": dict(writer.gaps)}
-    if len(to_json(types)) > RESULT_TYPES_BYTES_MAX:
+    if len(data) + len(to_json(types)) > TYPED_RESULT_BYTES_MAX:
         raise ValueError("The value has too many parts whose types must be recorded.")
     return EncodedResult(
         data, {"resultTypes": types, **({"typesRequired": True} if writer.is_required else {})}
