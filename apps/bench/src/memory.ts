@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { connect, RrmqError } from '@rrmq/client';
+import { connect, type Delivery, RrmqError } from '@rrmq/client';
 import { Cluster, parseEvents } from './cluster/cluster.ts';
 import { MIB, sum, times } from './figures.ts';
 import { flag, namesOf, NODES_FLAG, type OptionsOf } from './flags.ts';
@@ -37,6 +37,7 @@ const PHASES = {
   backup: saveBackup,
   snapshot: addNode,
   burst: runLargestBodies,
+  results: runLargestResults,
   producers: useProducerTable,
 };
 
@@ -51,6 +52,7 @@ export const MEMORY_FLAGS = {
 const SAMPLE_MS = 20;
 const PHASE_SECONDS_MAX = 3600;
 const BURST = { callers: 32, bodiesEach: 2, bodyBytes: 8 * MIB };
+const RESULT_JOBS = 16;
 const JOB = {
   ...REAL_JOB,
   client: 'rrmq',
@@ -81,7 +83,8 @@ export async function runMemory(run: Run, options: OptionsOf<typeof MEMORY_FLAGS
     }
     // The clusters work at the same time, so that a change in the machine's speed affects them all.
     // Bursts take turns, because one burst would starve the other cluster until it loses its leader.
-    const groups = phase === 'burst' ? subjects.map((subject) => [subject]) : [subjects];
+    const groups =
+      phase === 'burst' || phase === 'results' ? subjects.map((subject) => [subject]) : [subjects];
     const results: Usage[] = [];
     for (const group of groups) {
       const measuring = group.map((each) => measure(each.cluster, () => PHASES[phase](each)));
@@ -202,4 +205,38 @@ async function runLargestBodies({ run, cluster }: Subject): Promise<void> {
       }
     }),
   );
+}
+
+/** Runs jobs that record the largest result in a step, resume on another worker and return it, beside real jobs. */
+async function runLargestResults(subject: Subject): Promise<void> {
+  const { run, cluster } = subject;
+  const result = randomBytes(BURST.bodyBytes);
+  await using client = connect(cluster.urls, { timeoutMs: 300_000 });
+  await client.topics.create('results', { retention: { maxMessages: RESULT_JOBS } });
+  const topic = client.topic('results');
+  const handle = async (job: Delivery): Promise<Buffer> => {
+    const recorded = await job.step('render', () => result);
+    await job.waitForSignal('approval');
+    return recorded;
+  };
+  async function runJobs(): Promise<void> {
+    const options = { concurrency: RESULT_JOBS, idleMs: 0 };
+    const receipts = await Promise.all(times(RESULT_JOBS, () => topic.publish('job')));
+    const first = topic.consume(handle, options);
+    for (const { id } of receipts) {
+      const waits = async (): Promise<boolean> => (await topic.message(id)).state === 'waiting';
+      await poll('the step', waits, { everyMs: 200, timeoutMs: PHASE_SECONDS_MAX * 1000 });
+    }
+    await first.stop();
+    run.progress('Recorded the largest results');
+    await using _second = topic.consume(handle, options);
+    await Promise.all(
+      receipts.map(async ({ id }) => {
+        await topic.signal(id, 'approval');
+        if (!result.equals((await topic.waitFor(id)) as Buffer))
+          throw new Error(`Job ${id} has returned another result.`);
+      }),
+    );
+  }
+  await Promise.all([runJobs(), runRealJobs({ ...subject, jobs: Math.min(subject.jobs, 10_000) })]);
 }

@@ -188,7 +188,7 @@ describe('settling', () => {
 
 describe('rrmq work --result', () => {
   it.each([
-    ['seq 200000', 'The result exceeds 1048576 bytes.'],
+    ['printf %8388607s x', 'The result exceeds 8388608 bytes.'],
     ['printf "\\377"', 'The result is not UTF-8 text.'],
   ])('tells a waiting caller why the output of %s was not stored', async (script, reason) => {
     const { id } = await topic.publish('job');

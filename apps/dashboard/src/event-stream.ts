@@ -23,13 +23,19 @@ export async function readEvents(
   let timer = watchSilence();
   const parser = createParser({ onEvent });
   const decoder = new TextDecoder();
+  let unfed = '';
   let turnEndMs = performance.now() + TURN_MS;
   try {
     for await (const chunk of chunksOf(response)) {
       clearTimeout(timer);
       for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
         signal.throwIfAborted();
-        parser.feed(decoder.decode(chunk.subarray(at, at + SLICE_BYTES), { stream: true }));
+        const text = decoder.decode(chunk.subarray(at, at + SLICE_BYTES), { stream: true });
+        unfed += text;
+        // The parser copies an unfinished line for every slice, and a line with a result can have hundreds.
+        if (!text.includes('\n')) continue;
+        parser.feed(unfed);
+        unfed = '';
         // Browsers throttle the timers of a hidden tab.
         if (performance.now() < turnEndMs || !isVisible.value) continue;
         await pause(0);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { CHILDREN_MAX, LARGE_RESULT_BYTES_MAX, v1Endpoints } from '@rrmq/contract';
+import { CHILDREN_MAX, v1Endpoints } from '@rrmq/contract';
 import { FEATURES } from '@rrmq/contract/features';
 import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, type Json } from './support/job-calls.ts';
-import { LARGEST_RESULT, SUSPEND, leaseNew, listSteps } from './support/step-calls.ts';
+import { SUSPEND, leaseNew, listSteps } from './support/step-calls.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 
 const CALLS = { name: 'all', kind: 'calls' };
@@ -179,8 +179,8 @@ describe('the list of children', () => {
   it('ends a page after 4 MiB of results', async () => {
     await using t = await JobCalls.start();
     await callMany(t, 5);
-    for (let at = 0; at < 5; at += 1) await t.complete(LARGEST_RESULT, 'mails');
-    expect((await listChildren(t)).nextCursor).toBe(String(4_194_304 / LARGE_RESULT_BYTES_MAX));
+    for (let at = 0; at < 5; at += 1) await t.complete('x'.repeat(2 ** 20), 'mails');
+    expect((await listChildren(t)).nextCursor).toBe('4');
   });
 
   it('is still there when its job has failed into a dead-letter topic', async () => {

@@ -170,8 +170,8 @@ describe('a settle request with bad job fields', () => {
   const progress = 'x'.repeat(PROGRESS_BYTES_MAX - 1);
 
   it.each([
-    ['result has 1048577 bytes, but the limit is 1048576', 'ack', { tokens, result }],
-    ['ack.1.result has 1048577 bytes', 'settle', { ack: [token, { token, result }] }],
+    ['result has 8388609 bytes, but the limit is 8388608', 'ack', { tokens, result }],
+    ['ack.1.result has 8388609 bytes', 'settle', { ack: [token, { token, result }] }],
     [
       'settle.progress.0.progress has 4097',
       'receive',

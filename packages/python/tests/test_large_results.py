@@ -5,10 +5,11 @@ import pytest
 from cluster import TIMEOUT
 
 import rrmq
+from rrmq._messages.result_writer import encode_result
 from rrmq.testing import run_handler
 
 # With its quotes, this text has exactly 1 MiB.
-LARGEST = "ü" * (512 * 1024 - 1)
+MEBIBYTE = "ü" * (512 * 1024 - 1)
 
 
 @pytest.mark.anyio
@@ -18,15 +19,15 @@ async def test_results_that_exceed_one_request_survive_a_retry(
     monkeypatch.setattr("rrmq._steps.host.CACHED_BYTES_MAX", 2**20)
 
     async def handle(job: rrmq.AsyncJob) -> str:
-        results = await asyncio.gather(*(job.step(f"step-{at}", str, LARGEST) for at in range(9)))
+        results = await asyncio.gather(*(job.step(f"step-{at}", str, MEBIBYTE) for at in range(9)))
         results += await job.call_many("child", target, range(9))
         if job.attempt == 1:
             raise rrmq.RetryLater(0)
         return "".join(set(results))
 
-    target.start(lambda job: LARGEST, concurrency=9)
+    target.start(lambda job: MEBIBYTE, concurrency=9)
     async_topic.start(handle)
-    assert {await async_topic.publish_and_wait(1, timeout=TIMEOUT)} == {LARGEST}
+    assert {await async_topic.publish_and_wait(1, timeout=TIMEOUT)} == {MEBIBYTE}
 
 
 @pytest.mark.parametrize("has_children", [False, True])
@@ -38,8 +39,30 @@ def test_a_handler_cannot_catch_an_exceeded_total(
     def handle(job: rrmq.Job) -> None:
         for name in "ab":
             with suppress(Exception):
-                len(job.call(name, "child", 1) if has_children else job.step(name, str, LARGEST))
+                len(job.call(name, "child", 1) if has_children else job.step(name, str, MEBIBYTE))
 
-    outcome = run_handler(handle, children={"child": LARGEST})
+    outcome = run_handler(handle, children={"child": MEBIBYTE})
     assert (outcome.state, outcome.failures) == ("dead", 1)
     assert "results would exceed" in str(outcome.reason)
+
+
+def test_bytes_count_with_their_own_size() -> None:
+    assert len(encode_result(bytes(2**23)).data) > 2**23
+    with pytest.raises(ValueError, match="has 8388609 bytes, but the limit is 8388608"):
+        encode_result(bytes(2**23 + 1))
+
+
+def test_a_result_that_does_not_fit_beside_the_follow_ups_is_dropped(
+    topic: rrmq.Topic, target: rrmq.Topic
+) -> None:
+    attempts = []
+
+    def handle(job: rrmq.Job) -> bytes:
+        attempts.append(job.attempt)
+        job.publish(target, "x" * 2**20)
+        return bytes(2**23)
+
+    topic.start(handle)
+    with pytest.raises(rrmq.RrmqError, match="result was not stored"):
+        topic.publish_and_wait(1, timeout=TIMEOUT)
+    assert attempts == [1]

@@ -78,7 +78,7 @@ def test_invalid_bodies_and_results_fail_only_their_own_job(client: rrmq.Client,
 
 @pytest.mark.parametrize(
     ("result", "reason"),
-    [(object(), None), (["x" * 1_100_000], "1100004 bytes"), (float("nan"), "float"), ({"a": 1j}, "complex")],
+    [(object(), None), (["x" * 8_400_000], "8400004 bytes"), (float("nan"), "float"), ({"a": 1j}, "complex")],
     ids=["object", "large", "nan", "complex"],
 )
 def test_a_result_that_cannot_be_stored_fails_only_a_flow_step(

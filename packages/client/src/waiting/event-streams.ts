@@ -23,6 +23,8 @@ const OPEN_MS_MAX = 6000;
 
 export type StreamName = 'watchJob' | 'watchFlow' | 'waitForMany' | 'readOutput';
 
+const LINE_FEED = 0x0a;
+
 /** The events that carry data. Others are ignored, because a later release may add some. */
 const DATA_EVENTS = new Set(['change', 'outcome', 'job', 'output', 'superseded', 'truncated']);
 
@@ -157,6 +159,7 @@ async function* parseEvents({
       (keepAliveMs = Number(/^keep-alive (\d+)$/.exec(text)?.[1] ?? keepAliveMs)),
   });
   const decoder = new TextDecoder();
+  let unfed = '';
   // If the application has blocked the event loop, data may be waiting in the socket.
   const closeSoon = (): void => void (timer = setTimeout(close, 10));
   // A node writes its first bytes together with the headers.
@@ -165,7 +168,12 @@ async function* parseEvents({
     for await (const chunk of body) {
       // The time that the application spends on an event is not silence.
       clearTimeout(timer);
-      parser.feed(decoder.decode(chunk, { stream: true }));
+      // The parser copies an unfinished line for every chunk, and a line with a result can have hundreds.
+      unfed += decoder.decode(chunk, { stream: true });
+      if (chunk.includes(LINE_FEED)) {
+        parser.feed(unfed);
+        unfed = '';
+      }
       for (const message of events.splice(0)) {
         const { event = '', data } = message;
         if (event === 'done') return yield message;

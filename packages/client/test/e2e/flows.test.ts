@@ -50,7 +50,7 @@ describe('a flow', () => {
       async (job) => {
         if (job.body === 'fails') throw new Reject('no');
         if (job.body !== 'report')
-          return job.body === 'huge' ? 'x'.repeat(1_100_000) : job.flow?.step;
+          return job.body === 'huge' ? 'x'.repeat(8_400_000) : job.flow?.step;
         const states = (await job.dependencies()).map(({ state }) => state);
         return { states, results: await job.results() };
       },
@@ -62,7 +62,7 @@ describe('a flow', () => {
       { name: 'report', topic, body: 'report', after, runAnyway: true },
     ]);
     const { state, steps } = await client.flows.wait(id);
-    expect([state, steps[2]?.reason]).toEqual(['failed', expect.stringContaining('1100002 bytes')]);
+    expect([state, steps[2]?.reason]).toEqual(['failed', expect.stringContaining('8400002 bytes')]);
     expect((await client.flows.step(id, 'report')).result).toEqual({
       states: ['completed', 'dead', 'dead'],
       results: { works: 'works' },

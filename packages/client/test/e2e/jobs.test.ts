@@ -116,7 +116,7 @@ describe("a handler's return value", () => {
   });
 
   it.each([
-    ['too large', 'é'.repeat(1024 * 1024), 'body-too-large'],
+    ['too large', 'é'.repeat(4 * 1024 * 1024), 'body-too-large'],
     [
       'a total that is NaN',
       new (class Invoice {

@@ -92,7 +92,8 @@ describe('the types of a result', () => {
 
   it('do not count toward the limit on its size', async () => {
     const topic = await newTopic();
-    const dates = Array.from({ length: Math.floor((2 ** 20 - 1) / 27) }, () => AT);
+    // The JSON has exactly 8 MiB.
+    const dates = ['x'.repeat(2 ** 23 - 31), AT];
     topic.consume((job) => job.step('dates', () => dates));
     expect(((await topic.publishAndWait(1, WAIT)) as Date[]).at(-1)).toEqual(AT);
   });

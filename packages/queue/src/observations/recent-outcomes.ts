@@ -1,5 +1,6 @@
-import { type BytePiece, pieceOf } from '../bytes/byte-writer.ts';
+import { type BytePiece, bufferOf, pieceOf } from '../bytes/byte-writer.ts';
 import { BYTES_PER_UNIT, PackedMap } from '../collections/packed-map.ts';
+import { RESULT_BYTES_MAX } from '../limits.ts';
 import type { JobId } from '../message/job-fields.ts';
 import type { Message } from '../message/message.ts';
 import { Term, dedupTermsOf, earlierIdTermsOf, identityOf } from '../state/jobs/job-index.ts';
@@ -24,13 +25,51 @@ export interface RemovedJob {
   readonly record: BytePiece;
 }
 
-/** The size of `| u64 at | u64 topic number | field topic | field end | field record |` without its texts and its record. */
-const JOB_BYTES = 28;
+/** The size of `| u64 at | u64 topic number | field topic | field end | u64 large record or 0 | field record |` without its texts and its record. */
+const JOB_BYTES = 36;
 
 /** The outcomes of one period. Every job on a topic with retention ends up here, so the jobs stay off the heap. */
 class Generation {
   readonly jobs = new PackedMap();
   readonly flows = new Map<number, { readonly at: number; readonly flow: FlowSnapshot }>();
+}
+
+/** Holds the records with large results under a limit of their own, because a few would displace all other outcomes. */
+class LargeRecords {
+  readonly #bytesMax: number;
+  readonly #records = new Map<number, { readonly at: number; readonly record: Buffer }>();
+  #bytes = 0;
+  #lastNumber = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Returns the number under which `get` finds the record. */
+  add(at: number, piece: BytePiece): number {
+    const view = bufferOf(piece);
+    // A view of a stored page would also keep the job's body in memory.
+    const record =
+      view.buffer.byteLength - view.length > RESULT_BYTES_MAX ? Buffer.from(view) : view;
+    this.#bytes += record.length;
+    this.trim(at);
+    this.#lastNumber += 1;
+    this.#records.set(this.#lastNumber, { at, record });
+    return this.#lastNumber;
+  }
+
+  get(number: number): Buffer | undefined {
+    return this.#records.get(number)?.record;
+  }
+
+  /** Removes the oldest records while they have expired or exceed the limit. */
+  trim(now: number): void {
+    for (const [number, { at, record }] of this.#records) {
+      if (this.#bytes <= this.#bytesMax && now - at <= OUTCOME_MS) return;
+      this.#records.delete(number);
+      this.#bytes -= record.length;
+    }
+  }
 }
 
 /**
@@ -39,6 +78,7 @@ class Generation {
  */
 export class RecentOutcomes {
   readonly bytesMax: number;
+  readonly #large: LargeRecords;
   #newer = new Generation();
   #older = new Generation();
   #bytes = 0;
@@ -52,6 +92,7 @@ export class RecentOutcomes {
 
   constructor(bytesMax = OUTCOME_CACHE_BYTES) {
     this.bytesMax = bytesMax;
+    this.#large = new LargeRecords(bytesMax);
   }
 
   /** Remembers only how a message ended, which is cheap enough for messages that no request may ever ask for. */
@@ -84,7 +125,9 @@ export class RecentOutcomes {
     message: Pick<Message, 'sequence' | 'key' | 'dedupId' | 'job'>,
     job: RemovedJob,
   ): void {
-    const { topic, topicNumber, end, record } = job;
+    const { topic, topicNumber, end } = job;
+    const large = job.record.length > RESULT_BYTES_MAX ? this.#large.add(at, job.record) : 0;
+    const record = large === 0 ? job.record : '';
     const identity = identityOf(topicNumber, message);
     const terms = [Term.id({ topicNumber, sequence: message.sequence }), ...dedupTermsOf(identity)];
     terms.push(...earlierIdTermsOf(message.job));
@@ -92,7 +135,7 @@ export class RecentOutcomes {
     const endJson = end === 'completed' ? '' : JSON.stringify(end);
     const bytesMax = JOB_BYTES + BYTES_PER_UNIT * (topic.length + endJson.length) + record.length;
     this.#newer.jobs.add(terms, bytesMax, (to) => {
-      to.u64(at).u64(topicNumber).field(topic).field(endJson).field(record);
+      to.u64(at).u64(topicNumber).field(topic).field(endJson).u64(large).field(record);
     });
   }
 
@@ -109,8 +152,10 @@ export class RecentOutcomes {
     const topic = from.text();
     const endJson = from.text();
     const end = endJson === '' ? 'completed' : (JSON.parse(endJson) as RemovedJob['end']);
+    const large = from.u64();
     // The caller gets a copy, because a later generation reuses the buffer.
-    return { topic, topicNumber, end, record: pieceOf(Buffer.from(from.field())) };
+    const record = large === 0 ? Buffer.from(from.field()) : this.#large.get(large);
+    return record && { topic, topicNumber, end, record: pieceOf(record) };
   }
 
   flow(number: number, now: number): FlowSnapshot | undefined {
@@ -124,6 +169,7 @@ export class RecentOutcomes {
       [this.#older, this.#newer] = [this.#newer, this.#older];
       this.#newer.jobs.clear();
       this.#newer.flows.clear();
+      this.#large.trim(at);
       this.#bytes = 0;
       this.#since = at;
     }

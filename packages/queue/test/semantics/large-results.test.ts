@@ -4,6 +4,7 @@ import {
   JOB_RESULTS_BYTES_MAX,
   LARGE_RESULT_BYTES_MAX,
   RESULT_BYTES_MAX,
+  TYPED_RESULT_BYTES_MAX,
 } from '../../src/limits.ts';
 import { type Script, describeRules } from '../support/script.ts';
 import { SUSPEND, call, step, withLeasedJob } from '../support/step-updates.ts';
@@ -34,12 +35,27 @@ describeRules('large results', (start) => {
   });
 
   it.each([
+    [FEATURES.bodySizedResults - 1, 2 ** 20, true],
+    [FEATURES.bodySizedResults - 1, 2 ** 20 + 1, false],
+    [FEATURES.bodySizedResults, 8 * 2 ** 20, true],
+    [FEATURES.bodySizedResults, 8 * 2 ** 20 + 1, false],
+  ])('at version %i can have %i bytes: %s', async (version, bytes, isAccepted) => {
+    const t = await withLeasedJob(start)({}, version);
+    const { token } = t.delivery('job');
+    const result = '1'.repeat(bytes);
+    expect([
+      t.record('job', [step('a', result)]).ok,
+      t.run({ kind: 'settle', topic: 't', settle: [{ action: 'ack', token, result }] }).ok,
+    ]).toEqual([isAccepted, isAccepted]);
+  });
+
+  it.each([
     [FEATURES.typedResults - 1, false],
     [FEATURES.typedResults, true],
   ])('can have types beyond their limit at version %i: %s', async (version, isAccepted) => {
     const t = await withLeasedJob(start)({}, version);
     const { token } = t.delivery('job');
-    const result = `#${LARGEST}\0${LARGEST}`;
+    const result = `#1\0${'1'.repeat(TYPED_RESULT_BYTES_MAX - 1)}`;
     expect([
       t.record('job', [step('a', result)]).ok,
       t.record('job', [step('b', '!{}')]).ok,

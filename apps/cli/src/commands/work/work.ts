@@ -79,7 +79,7 @@ stopped if the job is canceled or the lease is lost. The command does not
 prefetch jobs. On Windows, run a .bat or .cmd file with \`cmd /c\`.
 
 With --result, the handler's output becomes the result, as JSON if it is valid
-JSON and as a string otherwise. If the output exceeds 1 MiB or is not UTF-8, the
+JSON and as a string otherwise. If the output exceeds 8 MiB or is not UTF-8, the
 job is acked without a result, but a flow step becomes a dead letter.
 
 To report its progress, a handler can run \`rrmq progress "$RRMQ_TOPIC" VALUE\`.

@@ -3,7 +3,8 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type Command, type QueueView, commandFeature } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { checkTransfer } from '../../access/transfers.ts';
-import { describeUnreadable, storedText } from '../../json/job-text.ts';
+import { describeUnreadable } from '../../json/job-text.ts';
+import { type JsonParts, joinItems, resultParts } from '../../json/result-parts.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
 import { quote } from '../../replies/error-text.ts';
 import {
@@ -88,7 +89,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
     );
   const topics = flows.topicsOf(flow);
   const { published = 0 } = flows.step(flow, position)?.children ?? {};
-  const texts: string[] = [];
+  const texts: JsonParts[] = [];
   let index = Number(pageCursor ?? 0);
   const end = Math.min(index + MESSAGES_PER_CALL_MAX, published);
   for (let bytes = 0; index < end && bytes < PAGE_BYTES; index += 1) {
@@ -111,11 +112,14 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
       reason,
       ...describeUnreadable(result),
     });
-    texts.push(`${fields.slice(0, -1)}${storedText('result', result)}}`);
+    texts.push([fields.slice(0, -1), ...resultParts(result), '}']);
     bytes += fields.length + (result?.length ?? 0);
   }
   const cursor = index < published ? `"${index}"` : 'null';
   const digests = withDigests === 'true' ? flows.childDigests(flow, position) : undefined;
   const members = digests === undefined ? '' : `,"digests":"${digests.toString('base64')}"`;
-  return jsonTextReply(200, `{"children":[${texts.join(',')}]${members},"nextCursor":${cursor}}`);
+  return jsonTextReply(
+    200,
+    joinItems('{"children":[', texts, `]${members},"nextCursor":${cursor}}`),
+  );
 }

@@ -1,5 +1,5 @@
 import { RESULT_BYTES_MAX } from '@rrmq/contract';
-import { storedText } from '../../json/job-text.ts';
+import { type JsonParts, joinItems, resultParts } from '../../json/result-parts.ts';
 import type { WaitTarget } from '../../node/outcome-waits.ts';
 import { ErrorReply } from '../../replies/reply.ts';
 import type { Call, MaybeReply } from '../../request/call.ts';
@@ -17,7 +17,7 @@ export const getResults = (call: Call, input: Input<'getResults'>): MaybeReply =
 function resultsReader(call: Call, topic: string, ids: readonly string[]): Reader {
   const jobs = ids.map((id) => ({ id, read: jobReader(call, topic, id, true) }));
   return () => {
-    const completed: string[] = [];
+    const completed: JsonParts[] = [];
     const unfinished: string[] = [];
     const targets: WaitTarget[] = [];
     let largeBytes = 0;
@@ -32,7 +32,7 @@ function resultsReader(call: Call, topic: string, ids: readonly string[]): Reade
       } else if (reading.peeked.state === 'completed') {
         const { result } = reading.peeked.completion ?? {};
         if (result !== undefined && result.length > RESULT_BYTES_MAX) largeBytes += result.length;
-        completed.push(`{"id":${JSON.stringify(id)}${storedText('result', result)}}`);
+        completed.push([`{"id":${JSON.stringify(id)}`, ...resultParts(result), '}']);
       } else if (!reading.isFinished) {
         unfinished.push(id);
         targets.push(...reading.targets);
@@ -42,7 +42,7 @@ function resultsReader(call: Call, topic: string, ids: readonly string[]): Reade
       isFinished: unfinished.length < ids.length,
       targets,
       toJson: () =>
-        `{"completed":[${completed.join(',')}],"unfinished":${JSON.stringify(unfinished)}}`,
+        joinItems('{"completed":[', completed, `],"unfinished":${JSON.stringify(unfinished)}}`),
     };
   };
 }

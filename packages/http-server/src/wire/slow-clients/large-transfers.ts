@@ -13,7 +13,7 @@ export const TURN_MS_MAX = 2_000;
  */
 export const WAIT_MS_MAX = 45_000;
 
-/** Up to this size, a transfer does not wait for other groups. That covers an ack with the largest result. */
+/** Up to this size, a transfer does not wait for other groups. That covers a full batch of acks. */
 const OVERTAKING_BYTES_MAX = 2 * 1024 * 1024;
 
 interface Transfer {

@@ -1,0 +1,30 @@
+import { describe, expect, it } from '@jest/globals';
+import { pieceOf } from '../src/bytes/byte-writer.ts';
+import { OUTCOME_MS, RecentOutcomes } from '../src/observations/recent-outcomes.ts';
+import { Term } from '../src/state/jobs/job-index.ts';
+
+const MIB = 2 ** 20;
+
+/** Adds an outcome of each size, and returns the sizes of those that are remembered at `now`. */
+function remember(sizes: readonly number[], now = 0): (number | undefined)[] {
+  const outcomes = new RecentOutcomes();
+  for (const [sequence, bytes] of sizes.entries()) {
+    const record = pieceOf(Buffer.alloc(bytes));
+    const message = { sequence, key: undefined, dedupId: undefined, job: undefined };
+    outcomes.addJob(0, message, { topic: 't', topicNumber: 1, end: 'completed', record });
+  }
+  return sizes.map(
+    (_, sequence) => outcomes.job(Term.id({ topicNumber: 1, sequence }), now)?.record.length,
+  );
+}
+
+describe('remembered outcomes with large results', () => {
+  it('displace only each other', () => {
+    const large = Array.from({ length: 6 }, () => 8 * MIB);
+    expect(remember([10, ...large])).toEqual([10, undefined, undefined, ...large.slice(2)]);
+  });
+
+  it('expire like the others', () => {
+    expect(remember([10, MIB], OUTCOME_MS + 1)).toEqual([undefined, undefined]);
+  });
+});
