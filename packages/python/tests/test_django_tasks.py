@@ -163,7 +163,7 @@ def test_a_failed_task_runs_once_and_reports_its_error(app: App, name: str) -> N
         "forged": (declined, "this.s\n\n"),
         "object": (TypeError, "Unsupported type: <class 'object'>\n"),
         "nan": (ValueError, "not JSON compliant: nan\n"),
-        "large": (ValueError, "but the limit is 1048576.\n"),
+        "large": (ValueError, "but the limit is 8388608.\n"),
     }
     seen = app.record_signals()
     results = {how: getattr(app.tasks, name).enqueue(how) for how in cases}

@@ -64,7 +64,7 @@ const RULES = {
   output:
     'All that a recorded step or an acked job has emitted is stored once, and a retry supersedes partial output.',
   queues: 'Appended signals are received once and in order, until a wait times out.',
-  'large-results': 'The result of a step, a child or a job can have 1 MiB.',
+  'large-results': 'The result of a step, a child or a job can be as large as a body.',
   'held-keys':
     'A job keeps its key during step retries and child calls, and during other waits with `keys.holdWhileWaiting`.',
   context: 'Every handler and hook starts in the async context in which its worker was started.',

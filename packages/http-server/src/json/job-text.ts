@@ -54,9 +54,10 @@ export function describeUnreadable(
   return { resultDropped: true, reason };
 }
 
-function typedResultText(stored: Buffer): string {
-  const json = withoutResultTypes(stored).toString();
-  const text = `,"result":${json},"resultTypes":${readResultTypes(stored).toString()}`;
+/** Serializes the properties that follow a result with types, each preceded by a comma. */
+export function typesText(stored: Buffer): string {
+  if (!isTypedResult(stored)) return '';
+  const text = `,"resultTypes":${readResultTypes(stored).toString()}`;
   if (!requiresTypes(stored)) return text;
   return text + fieldsText({ droppedResult: { reason: TYPES_REQUIRED_REASON } });
 }
@@ -64,10 +65,9 @@ function typedResultText(stored: Buffer): string {
 /** Serializes a property whose value is stored JSON, preceded by a comma. Returns nothing if there is no value. */
 export function storedText(name: 'result' | 'progress', json: Buffer | undefined): string {
   if (json === undefined) return '';
-  if (isTypedResult(json)) return typedResultText(json);
   return isDroppedResult(json)
     ? `,"droppedResult":${explainDroppedResult(json)}`
-    : `,"${name}":${json.toString()}`;
+    : `,"${name}":${withoutResultTypes(json).toString()}${typesText(json)}`;
 }
 
 /** Serializes the options, the typed attributes, the flow and the identity of a message. */
@@ -89,11 +89,10 @@ export function jobText(job: JobFields): string {
   return fieldsText({ ...overridesBody(job), dedupUntil, typedAttributes, flow, ...ids });
 }
 
-/** Serializes a result, or its preview if it is longer than `previewBytes`. */
-export function resultText(result: Buffer | undefined, previewBytes = Infinity): string {
+/** Serializes the preview that replaces a result, if the result is longer than `previewBytes`. */
+export function resultPreviewText(result?: Buffer, previewBytes = Infinity): string | undefined {
   const json = result && withoutResultTypes(result);
-  if (json === undefined || json.length <= previewBytes || isDroppedResult(json))
-    return storedText('result', result);
+  if (json === undefined || json.length <= previewBytes || isDroppedResult(json)) return undefined;
   return fieldsText({ resultBytes: json.length, resultPreview: textStart(json, previewBytes) });
 }
 

@@ -52,6 +52,7 @@ import { findLostLeases, pop, receive, settleAll } from './receiving.ts';
 import { remove } from './removing.ts';
 import { once } from './requests.ts';
 import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
+import { hasOversizedResult } from './result-sizes.ts';
 import { advanceSchedules, onSchedule, putSchedule, replanSchedules } from './schedules.ts';
 import { signal } from './signalling.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
@@ -107,6 +108,7 @@ export class ReferenceModel {
   #run(command: Command): QueueResult {
     const { version } = this.#state;
     if (!canDecode(this.#state, commandFeature(command))) return refused('malformed-command');
+    if (hasOversizedResult(version, command)) return refused('malformed-command');
     if (hasConflictingSettings(command)) return refused('malformed-command');
     switch (command.kind) {
       case 'raise-version':

@@ -234,7 +234,7 @@ export class Delivery<Body = unknown, Result = unknown> {
    * Runs `work` and records its result. When the job is retried or resumed, the call returns the recorded result without
    * running `work`. The name must be unique within the job.
    *
-   * The result can have JSON values, dates, maps, sets and bytes, of up to 1 MiB. With any other result, the step still
+   * The result can have JSON values, dates, maps, sets and bytes, of up to 8 MiB. With any other result, the step still
    * completes, but returns a placeholder whose use makes the job a dead letter.
    *
    * A failed function is retried with the job's `maxFailures` and `backoff` before the handler sees its error. That error

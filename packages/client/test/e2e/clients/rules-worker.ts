@@ -85,6 +85,7 @@ const VALUES: Record<string, () => unknown> = {
   'a value whose JSON is [1]': () => ({ toJSON: () => [1] }),
   'a date': () => ({ at: new Date(0) }),
   'sets and bytes': () => [new Set([1]), new Map([[7, new Date(0)]]), Buffer.from([255])],
+  '8 MiB of bytes': () => Buffer.alloc(2 ** 23, 255),
   'a response': () => new Response('paid'),
   'a cycle': () => {
     const list: unknown[] = [];

@@ -1,7 +1,12 @@
 // Explains a waiting job by the pause or the limit that holds its children or dependencies back.
 import type { Diagnosis } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
-import { type FlowStep, type PeekedMessage, isChildPosition } from '@rrmq/queue/internal';
+import {
+  type FlowStep,
+  type PeekedMessage,
+  isChildPosition,
+  toChildPosition,
+} from '@rrmq/queue/internal';
 import { type Subject, explainObstacle } from '../../problems/backlog.ts';
 import { quote } from '../../replies/error-text.ts';
 
@@ -20,10 +25,11 @@ function listAwaited(queue: QueueView, topic: string, parent: PeekedMessage): Fl
     if (step.children === undefined || position === undefined) return step;
     const { published } = step.children;
     const length = Math.min(published, CHILDREN_EXAMINED);
-    return Array.from(
-      { length },
-      (_, at) => queue.flows.child(flow, position, published - 1 - at) ?? [],
-    ).flat();
+    const indexes = Array.from({ length }, (_, at) => published - 1 - at);
+    // Reading a completed child would also read its result.
+    return indexes
+      .filter((at) => queue.flows.step(flow, toChildPosition(position, at))?.state !== 'completed')
+      .flatMap((at) => queue.flows.child(flow, position, at) ?? []);
   });
 }
 

@@ -25,8 +25,8 @@ from .settler import UNSENT_MAX, Settler
 from .slots import Controls, Slots
 from .ticker import Ticker
 
-# The worker stops receiving while this many large results are unsent, to bound their memory.
-LARGE_RESULTS_MAX = 32
+# The worker stops receiving while its unsent large results have this size, to bound their memory.
+LARGE_RESULTS_BYTES_MAX = 32 * 2**20
 # A step function starts without asking the cluster while less than this fraction of the lease has passed.
 LEASE_TRUSTED = 0.75
 
@@ -61,7 +61,8 @@ class ConsumerLeases:
         self.preparing: dict[Delivery, Future[None]] = {}
         # The jobs of ordered batches, until the last outcome of their batch has been sent.
         self.orders: dict[Delivery, OrderedBatch] = {}
-        self._large_results: set[Delivery] = set()
+        self._large_results: dict[Delivery, int] = {}
+        self._large_bytes = 0
 
     @property
     def is_busy(self) -> bool:
@@ -69,7 +70,7 @@ class ConsumerLeases:
 
     @property
     def is_full(self) -> bool:
-        has_backlog = len(self.preparing) >= UNSENT_MAX or len(self._large_results) >= LARGE_RESULTS_MAX
+        has_backlog = len(self.preparing) >= UNSENT_MAX or self._large_bytes >= LARGE_RESULTS_BYTES_MAX
         return has_backlog or self.settler.is_full
 
     def is_valid(self, delivery: Delivery) -> bool:
@@ -171,7 +172,8 @@ class ConsumerLeases:
         if delivery in self.progress:
             self.flush_progress(delivery)
         if settlement.has_large_result:
-            self._large_results.add(delivery)
+            self._large_bytes += len(settlement.item) - self._large_results.get(delivery, 0)
+            self._large_results[delivery] = len(settlement.item)
         if delivery.has_emitted or settlement.stop_seconds is not None:
             self.preparing[delivery] = submit(self._prepare(settlement))
         else:
@@ -184,7 +186,7 @@ class ConsumerLeases:
 
     def _forget(self, delivery: Delivery) -> None:
         with self._lock:
-            self._large_results.discard(delivery)
+            self._large_bytes -= self._large_results.pop(delivery, 0)
             self.held.discard(delivery)
             if self.orders and (order := self.orders.get(delivery)):
                 order.note_ended(delivery)

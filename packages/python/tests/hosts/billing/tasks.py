@@ -70,7 +70,7 @@ def _misbehave(how: str) -> object:
     }
     if how in errors:
         raise errors[how]
-    return {"object": object(), "nan": float("nan"), "large": "x" * 2**20}[how]
+    return {"object": object(), "nan": float("nan"), "large": "x" * 2**23}[how]
 
 
 @task

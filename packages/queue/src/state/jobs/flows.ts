@@ -400,7 +400,7 @@ export class Flows {
 
   /** Deletes the result, the spare payloads and the digests of a step. */
   deletePayloads(id: StepId, step: StepRow): void {
-    if (step.hasResult) this.deleteResult(id);
+    if (step.hasResult) this.deleteResult(id, step.largeResultBytes);
     this.setSpares(id, step, []);
     if (step.digests === undefined) return;
     this.#charge(id, -sizeOfDigests(step));
@@ -426,8 +426,10 @@ export class Flows {
     this.#charge(id, result.length);
   }
 
-  deleteResult(id: StepId): void {
-    if (this.size(id.flow) !== undefined) this.#charge(id, -(this.result(id)?.length ?? 0));
+  /** With `largeBytes`, the result is not read, because one entry can delete a thousand large ones. */
+  deleteResult(id: StepId, largeBytes?: number): void {
+    if (this.size(id.flow) !== undefined)
+      this.#charge(id, -(largeBytes ?? this.result(id)?.length ?? 0));
     this.#delete(this.#stepKey(id, StepPart.result));
   }
 

@@ -135,7 +135,7 @@ class Backend(BaseTaskBackend):
         A redrive keeps the result's ID, and resets its errors and attempts. A task that waits in a durable
         call is `RUNNING`. The fields have these limits:
 
-        - A `return_value` that is not JSON or exceeds 1 MiB fails the task without a retry.
+        - A `return_value` that is not JSON or exceeds 8 MiB fails the task without a retry.
         - `errors` has the last 16 failures, and only the last long traceback is complete. A crash, a timeout
           or an expiry has the class `rrmq.JobFailed`.
         - After a success, `started_at` ignores crashed attempts and the earlier runs of a durable task.
