@@ -1,4 +1,5 @@
 import { optional } from '../bytes/layout.ts';
+import { findRateRefusal } from '../lifecycle/rate-owners.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import {
   SETTINGS,
@@ -31,6 +32,8 @@ export const CREATE_TOPIC = defineCommand<CreateTopic>({
 
 function createTopic(state: QueueState, { topic: name, settings }: CreateTopic): QueueResult {
   if (state.topics.has(name)) return refused('topic-exists');
+  const refusal = settings && findRateRefusal(state, name, settings);
+  if (refusal !== undefined) return refusal;
   state.topicsCreated += 1;
   state.slotsUsed += 1;
   const number = state.topicsCreated;

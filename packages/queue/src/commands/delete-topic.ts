@@ -1,5 +1,6 @@
 import { optional } from '../bytes/layout.ts';
 import { queueCancellation } from '../compat/closed-topics.ts';
+import { findRateRefusal } from '../lifecycle/rate-owners.ts';
 import { type QueueResult, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { type QueueState, abandonSlot } from '../state/queue-state.ts';
@@ -32,6 +33,8 @@ export const DELETE_TOPIC = defineCommand<DeleteTopic>({
  */
 function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic): QueueResult {
   if (!matchesVersion(topic, expected)) return refused('version-mismatch');
+  const refusal = findRateRefusal(state, topic.name, undefined);
+  if (refusal !== undefined) return refusal;
   const { number: topicNumber, slot, dead } = topic;
   const messages = liveCount(topic) + dead.count;
   topic.leases.end();
@@ -40,6 +43,8 @@ function deleteTopic(state: QueueState, topic: Topic, { expected }: DeleteTopic)
   state.numbers.delete(topic);
   state.busy.delete(topic);
   state.refills.note(slot, undefined);
+  const { rateFrom } = topic.settings;
+  if (rateFrom !== undefined) state.rateSharers.delete(rateFrom, topic.name);
   endRedrivesTo(state, topic);
   endSubscriptions(state, topic);
   state.dirty.forget(topic);

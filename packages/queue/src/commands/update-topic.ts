@@ -1,6 +1,7 @@
 import { optional, struct, toBytes, u64From } from '../bytes/layout.ts';
 import { applyDeadRetention } from '../lifecycle/dead-retention.ts';
 import { startReview } from '../lifecycle/key-review.ts';
+import { findRateRefusal } from '../lifecycle/rate-owners.ts';
 import { refused } from '../results/result.ts';
 import { KEY_SETTINGS, defaultKeySettings } from '../settings/limit-settings.ts';
 import {
@@ -14,6 +15,7 @@ import {
 import { NO_JOB_DATA } from '../state/jobs/job-data.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import { spendTopicRate } from '../state/limits/delivery-limits.ts';
+import { carryMeters, readMeters } from '../state/limits/metered-rates.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, hasKeyedReady } from '../state/topics/topic.ts';
 import { recordUse } from '../versions.ts';
@@ -50,6 +52,8 @@ export const UPDATE_TOPIC = defineCommand<UpdateTopic>({
     // Sorting the queues of all keys again would take unbounded time.
     if (settings.keys?.byPriority !== topic.settings.keys?.byPriority && hasKeyedReady(topic))
       return refused('keyed-backlog');
+    const refusal = findRateRefusal(state, topic.name, settings);
+    if (refusal !== undefined) return refusal;
     if (!toBytes(SETTINGS, settings).equals(toBytes(SETTINGS, topic.settings))) {
       topic.version += 1;
       applySettings(state, topic, settings);
@@ -72,6 +76,7 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   const maxBytesOf = ({ retention }: TopicSettings) => retention?.maxBytes ?? Infinity;
   if (state.counting && topic.jobs?.hasSteps && maxBytesOf(settings) < maxBytesOf(topic.settings))
     topic.jobData = { ...(topic.jobData ?? NO_JOB_DATA), limitsEarlier: true };
+  switchRates(state, topic, settings);
   topic.settings = settings;
   topic.recentLimit.forget();
   state.dirty.touched(topic);
@@ -85,6 +90,15 @@ export function applySettings(state: QueueState, topic: Topic, settings: TopicSe
   }
   spendTopicRate(state, topic, 0);
   if (haveKeysChanged) startReview(state, topic);
+}
+
+/** Moves a topic to its new owner, and carries the usage of its own `rates` over to the new ones. */
+function switchRates(state: QueueState, topic: Topic, { rates, rateFrom }: TopicSettings): void {
+  const { at, rateSharers } = state;
+  const { name, version, settings } = topic;
+  topic.meters = carryMeters(readMeters(topic, at), rates, { at, version });
+  if (settings.rateFrom !== undefined) rateSharers.delete(settings.rateFrom, name);
+  if (rateFrom !== undefined) rateSharers.add(rateFrom, name);
 }
 
 export const matchesVersion = (topic: Topic, expected: TopicVersion = topic): boolean =>

@@ -30,7 +30,7 @@ export function copyDeadJob(
     return addTally(topic, 'deadCopiesLost');
   }
   const { contentType, key, attributes, publishedAt } = message;
-  const { typedAttributes } = message.job ?? {};
+  const { typedAttributes, cost } = message.job ?? {};
   const { deliveries, events } = history;
   const reason = events.at(-1)?.reason ?? '';
   const deadCopy = {
@@ -41,7 +41,7 @@ export function copyDeadJob(
     death,
     reason,
   };
-  const job = { ...(typedAttributes && { typedAttributes }), deadCopy };
+  const job = { ...(typedAttributes && { typedAttributes }), ...(cost && { cost }), deadCopy };
   // The body is a view of a command or a page, which the new message must not keep in memory.
   const body = Buffer.from(message.body);
   chargeBytes(state, sizeOf(state, message) + Buffer.byteLength(reason));

@@ -33,6 +33,7 @@ import {
   TYPED_ATTRIBUTES_BYTES_MAX,
 } from '../limits.ts';
 import { isChildPosition, toCallPosition, toChildIndex } from './child-positions.ts';
+import { COST, type Cost } from './cost.ts';
 
 /** Replaces parts of the topic's retry policy for one message. Omitted fields come from the topic. */
 export interface RetryOverrides {
@@ -71,6 +72,8 @@ export interface NewJobFields extends RetryOverrides {
   readonly dedupUntil?: 'finished' | 'started';
   /** Replaces the job that has the dedup ID. It needs `dedupUntil: 'started'`, and is never stored. */
   readonly onDuplicate?: 'replace';
+  /** What each start of the job pays to the `rates` of its topic. The topic ignores the units that it has no rate for. */
+  readonly cost?: Cost;
 }
 
 /** Describes a message that was moved to a dead-letter topic. Times are log times. */
@@ -208,7 +211,7 @@ export const DEAD_COPY = struct<DeadCopy>({
   reason: textWithin(0, STACK_BYTES_MAX),
 });
 
-type ExtraName = 'dedupUntil' | 'onDuplicate' | 'maxCrashes' | 'deadCopy';
+type ExtraName = 'dedupUntil' | 'onDuplicate' | 'maxCrashes' | 'deadCopy' | 'cost';
 
 /** The fields whose flags do not fit in the first byte. */
 const EXTRA_FIELDS = struct<Pick<JobFields, ExtraName>>({
@@ -216,6 +219,7 @@ const EXTRA_FIELDS = struct<Pick<JobFields, ExtraName>>({
   onDuplicate: optional(2, oneOf(['replace'])),
   maxCrashes: optional(4, u32Within(1, FAILURES_MAX)),
   deadCopy: optional(8, DEAD_COPY),
+  cost: optional(16, COST),
 });
 
 const FIELDS = struct<Omit<JobFields, ExtraName>>({
@@ -259,6 +263,7 @@ const FIELD_FEATURES = Object.entries({
   onDuplicate: 'uniqueJobs',
   maxCrashes: 'crashLimits',
   deadCopy: 'deadCopies',
+  cost: 'sharedRates',
 } satisfies Record<keyof JobFields, Feature>) as [keyof JobFields, Feature][];
 
 /** Returns the newest feature that these messages need. */
@@ -282,9 +287,9 @@ export function messagesFeature(messages: Messages): Feature {
 export const hasJobFields = (job: JobFields | undefined): job is JobFields =>
   job !== undefined && (FIELDS.flagsOf(job) !== 0 || EXTRA_FIELDS.flagsOf(job) !== 0);
 
-/** Returns whether a message needs the job rules of its topic. Links do not, so a redrive keeps a plain topic fast. */
+/** Returns whether a message needs the job rules of its topic. Links and costs do not, so they keep a plain topic fast. */
 export const needsJobRules = (job: JobFields | undefined): boolean =>
-  job !== undefined && Object.keys(job).some((name) => name !== 'links');
+  job !== undefined && Object.keys(job).some((name) => name !== 'links' && name !== 'cost');
 
 export const withLinks = (job: JobFields | undefined, links: JobLinks): JobFields => ({
   ...job,

@@ -1,7 +1,7 @@
 // Tells a topic's `RecentLimit` which limit holds the backlog.
-import { deliverableIn } from '../state/limits/delivery-limits.ts';
+import { hasOwnRates } from '../settings/topic-settings.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import type { Topic } from '../state/topics/topic.ts';
+import { type Topic, countWithinRates } from '../state/topics/topic.ts';
 
 /** Records the limit that keeps all ready messages from starting, if one does. Call this when that may change. */
 export function noteLimit(state: QueueState, topic: Topic): void {
@@ -11,7 +11,7 @@ export function noteLimit(state: QueueState, topic: Topic): void {
   if (ready.available(1) === 0) recentLimit.note('keys', state.at, count);
   else if (leases.size >= Math.min(settings.concurrency ?? Infinity, settings.limits.maxInFlight))
     recentLimit.note('concurrency', state.at, count);
-  else if (settings.rate !== undefined && deliverableIn(topic, state) <= 0)
+  else if (hasOwnRates(topic.findRateOwner().settings) && countWithinRates(topic, state) <= 0)
     recentLimit.note('rate', state.at, count);
 }
 

@@ -1,9 +1,9 @@
 // Describes the recent activity of a topic and its jobs.
 import { startOf } from '../lifecycle/extend-lease.ts';
 import { readable } from '../observations/write-only.ts';
-import { type Moment, leasableIn } from '../state/limits/delivery-limits.ts';
+import { type Moment, countFreeLeases } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { type Topic, availableIn } from '../state/topics/topic.ts';
+import { type Topic, availableIn, countWithinRates } from '../state/topics/topic.ts';
 import type { TopicActivity } from '../views/queue-view.ts';
 
 /**
@@ -18,8 +18,11 @@ export function activityOf(
 ): TopicActivity {
   const { live, rates, counters, ready } = topic;
   const now = Math.max(at, applied.at);
+  // No entry advances log time when `rates` allow a job again.
+  const ratesAt = topic.findRateOwner().meters === undefined ? applied.at : now;
+  const isOpen = countFreeLeases(topic) > 0 && countWithinRates(topic, { at: ratesAt, version: applied.version }) > 0;
   return {
-    heldBack: leasableIn(topic, applied) > 0 ? ready.keys.counts.blockedCount : ready.count,
+    heldBack: isOpen ? ready.keys.counts.blockedCount : ready.count,
     available: availableIn(topic, { at: now, version: applied.version }),
     copiesMade: readable(topic.localCounts).copiesMade,
     oldestCompletedAt: topic.jobs?.oldestAt || undefined,

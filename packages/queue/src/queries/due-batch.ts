@@ -6,8 +6,9 @@
 import { readable } from '../observations/write-only.ts';
 import type { ReadyGroup } from '../state/messages/ready.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { type Topic, availableIn } from '../state/topics/topic.ts';
+import { type Topic, availableIn, countUnlimited } from '../state/topics/topic.ts';
 import type { BatchSearch, DueBatch } from '../views/queue-view.ts';
+import { findTurnOwner } from './rates.ts';
 
 /** How long before a message's expiry the batches of its topic stop waiting. That leaves time for a failover. */
 const EXPIRY_MARGIN_MS = 2000;
@@ -21,7 +22,9 @@ export function findDueBatch(
   topic: Topic,
   { max, fillMs, now }: BatchSearch,
 ): DueBatch | undefined {
-  if (availableIn(topic, state) === 0) return undefined;
+  // In a topic that takes turns, the leader applies the rates to the batch that this search chooses.
+  const takesTurns = findTurnOwner(state, topic) !== undefined;
+  if ((takesTurns ? countUnlimited(topic) : availableIn(topic, state)) === 0) return undefined;
   const expiresAt = readable(topic.firstExpiry).find(state.due, topic.slot, now + EXPIRY_MARGIN_MS);
   const urgentAt = expiresAt - EXPIRY_MARGIN_MS;
   if (urgentAt <= now || topic.ready.keys.counts.waiting > FILLING_KEYS_MAX)

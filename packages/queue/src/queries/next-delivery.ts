@@ -1,8 +1,8 @@
 import { deliverablePerKey } from '../state/limits/delivery-limits.ts';
-import { allowsAt, drained } from '../state/limits/rate.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { DueKind } from '../state/timers.ts';
 import { type Topic, availableIn } from '../state/topics/topic.ts';
+import { findNextHold } from './rates.ts';
 
 /** Number of timers that a search for a key's refill reads. All topics share one list, and a receive request waits for it. */
 const TIMER_READS_MAX = 200;
@@ -10,12 +10,11 @@ const TIMER_READS_MAX = 200;
 /** See `ObstaclesView.nextDeliveryAt`. */
 export function findNextDelivery(state: QueueState, topic: Topic): number | undefined {
   if (availableIn(topic, state) > 0) return state.at;
-  const { settings, limiting, paused, ready } = topic;
-  const { rate } = settings;
+  const { paused, ready } = topic;
   if (paused.receiving || ready.count === 0) return undefined;
   const hasFreeKey = ready.available(deliverablePerKey(topic)) > 0;
   const keyAt = (hasFreeKey ? undefined : findKeyRefill(state, topic)) ?? state.at;
-  const topicAt = rate ? allowsAt(drained(limiting?.bucket, rate, state.at), rate) : state.at;
+  const topicAt = findNextHold(topic, state.at)?.startsAt ?? state.at;
   const at = Math.max(keyAt, topicAt);
   // If the rates allow a message already, its key or a concurrency limit holds it back.
   return at > state.at ? at : undefined;

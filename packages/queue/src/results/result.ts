@@ -310,7 +310,7 @@ export interface Refused {
   readonly code: QueueRefusal;
   /** If the publish failed because a subscriber could not accept copies of the messages, the name of that subscriber. */
   readonly subscriber?: string;
-  /** If a flow was rejected because of one of its topics, the name of that topic. */
+  /** The topic that caused the refusal: a topic of a flow, the topic in `rateFrom`, or one that shares the rates. */
   readonly topic?: string;
   /** For `step-conflict` and `unknown-step`, the name of the step. */
   readonly step?: string;
@@ -339,8 +339,12 @@ export type QueueRefusal =
   | 'topic-full'
   /** A message body exceeds the topic's size limit. */
   | 'message-too-large'
-  /** The target topic of a redrive does not exist. */
+  /** The target topic of a redrive, or the topic in `rateFrom`, does not exist. */
   | 'unknown-target'
+  /** The topic in `rateFrom` has no rate of its own, or is the topic itself. */
+  | 'invalid-rate-owner'
+  /** A topic whose rates are shared cannot be deleted or give up its rates. */
+  | 'rate-in-use'
   /** Another redrive or purge is already running in the topic. */
   | 'in-progress'
   /** The entry only updated the dependents that earlier entries left over. Propose the command again. */

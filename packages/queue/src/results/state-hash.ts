@@ -146,6 +146,8 @@ const RefusalCode: Readonly<Record<QueueRefusal, number>> = {
   'keyed-backlog': 81,
   'too-many-paused-keys': 95,
   'duplicate-of-dead-letter': 90,
+  'invalid-rate-owner': 130,
+  'rate-in-use': 131,
 };
 
 const SettledCode = { done: 1, already: 2, extended: 6, alreadyExtended: 7 } as const;

@@ -1,7 +1,10 @@
 import {
   type Layout,
+  U8,
+  flagged,
   listOf,
   maybe,
+  optional,
   struct,
   textWithin,
   u32Within,
@@ -10,12 +13,15 @@ import {
 } from '../bytes/layout.ts';
 import {
   BURST_MAX,
+  COST_MAX,
   IN_FLIGHT_MAX,
   KEY_BYTES_MAX,
   KEY_EXCEPTIONS_MAX,
+  RATES_MAX,
   RATE_LIMIT_MAX,
   RATE_PERIOD_MS_MAX,
 } from '../limits.ts';
+import { AMOUNT, CALLS, UNIT } from '../message/cost.ts';
 
 /**
  * A token bucket rate limit. The bucket holds up to `burst` tokens and gains `limit` tokens every `periodMs`
@@ -38,6 +44,31 @@ export const RATE = struct<Rate>({
   periodMs: PERIOD,
   burst: u32Within(1, BURST_MAX),
 });
+
+/** One of a topic's `rates`. Its `limit` and `burst` range up to `COST_MAX`, and the limit holds whatever the burst is. */
+export interface TopicRate extends Rate {
+  /** The unit of a job's cost that this rate counts. Without a unit, the rate counts deliveries. */
+  readonly unit?: string;
+  /** The amount of a job whose cost lacks the unit. Every unit except `calls` has one, which is the same in all its rates. */
+  readonly defaultCost?: number;
+}
+
+const TOPIC_RATE = flagged<TopicRate>({
+  limit: u64Within(1, COST_MAX),
+  periodMs: PERIOD,
+  burst: u64Within(1, COST_MAX),
+  unit: optional(1, UNIT),
+  defaultCost: optional(2, AMOUNT),
+});
+
+function areRatesValid(rates: readonly TopicRate[]): boolean {
+  const isValid = ({ unit, defaultCost }: TopicRate): boolean =>
+    (defaultCost === undefined) === (unit === undefined || unit === CALLS) &&
+    rates.every((other) => other.unit !== unit || other.defaultCost === defaultCost);
+  return rates.length >= 1 && rates.length <= RATES_MAX && rates.every(isValid);
+}
+
+export const RATES = where(listOf(U8, TOPIC_RATE), areRatesValid);
 
 /** The delivery limits of a key. `null` means unlimited. */
 export interface KeyLimits {

@@ -165,9 +165,13 @@ export class MessageFilter<Message extends { readonly attributes: EncodedAttribu
   }
 }
 
-/** Maps each topic to the topics that it subscribes to. The map is derived from the topic records and is not stored. */
+/** Maps each topic to the topics whose records name it. The map is derived from those records and is not stored. */
 export class Sources {
   readonly #sources = new Map<string, Set<string>>();
+
+  has(topic: string): boolean {
+    return this.#sources.has(topic);
+  }
 
   of(topic: string): Iterable<string> {
     return this.#sources.get(topic) ?? [];

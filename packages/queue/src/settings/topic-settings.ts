@@ -30,7 +30,7 @@ import {
   TTL_MS_MAX,
 } from '../limits.ts';
 import { JITTER } from '../message/job-fields.ts';
-import { KEY_SETTINGS, type KeySettings, RATE, type Rate } from './limit-settings.ts';
+import { KEY_SETTINGS, type KeySettings, RATE, RATES, type Rate, type TopicRate } from './limit-settings.ts';
 import { type SettingLayout, field, flag, inside } from './setting-layout.ts';
 
 /** The complete settings of a topic. Callers fill in omitted values from `defaultTopicSettings`. */
@@ -70,6 +70,10 @@ export interface TopicSettings {
   readonly concurrency?: number;
   /** Rate limit for all deliveries from the topic, including pops. Unlimited by default. */
   readonly rate?: Rate;
+  /** Replaces `rate` with 1 to `RATES_MAX` limits that can count the costs of jobs. */
+  readonly rates?: readonly TopicRate[];
+  /** Replaces `rate` with the limits of another topic, the owner, which counts the jobs of both. */
+  readonly rateFrom?: string;
   /** Per-key limits. Defaults to `defaultKeySettings`. */
   readonly keys?: KeySettings;
   /**
@@ -409,6 +413,13 @@ const OPTIONAL_SETTINGS: Record<Exclude<keyof TopicSettings, AlwaysStored>, Opti
     usesJobCounters: true,
     layout: flag('runsTasks', true),
   },
+  rates: { bit: 28, feature: 'sharedRates', usesJobCounters: false, layout: field('rates', RATES) },
+  rateFrom: {
+    bit: 29,
+    feature: 'sharedRates',
+    usesJobCounters: false,
+    layout: field('rateFrom', TOPIC_NAME),
+  },
 };
 
 const ALL_OPTIONAL: readonly OptionalSetting[] = Object.values(OPTIONAL_SETTINGS);
@@ -430,8 +441,11 @@ export const settingsFeature = (settings: TopicSettings): Feature =>
 /** Returns whether a topic with these settings keeps the state of its rate and key limits. */
 export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
   listStored(settings).some(
-    ({ feature }) => feature === 'deliveryLimits' || feature === 'subscriptions',
+    ({ feature }) => feature === 'deliveryLimits' || feature === 'subscriptions' || feature === 'sharedRates',
   );
+
+/** Returns whether other topics can name a topic with these settings in their `rateFrom`. */
+export const hasOwnRates = ({ rate, rates }: TopicSettings): boolean => (rate ?? rates) !== undefined;
 
 /** Returns whether a topic with these settings keeps job counters. */
 export const hasJobSettings = (settings: TopicSettings): boolean =>
@@ -502,5 +516,6 @@ function readSettings(reader: ByteReader): TopicSettings {
     if (hasBit(flags, optional)) settings = optional.layout.read(reader, settings);
   if (flagsOf(settings) !== flags || findPriorityConflict(settings) !== undefined) reader.fail();
   if (settings.maxFailuresSource && maxFailures !== defaultTopicSettings.maxFailures) reader.fail();
+  if ([settings.rate, settings.rates, settings.rateFrom].filter(Boolean).length > 1) reader.fail();
   return settings;
 }

@@ -439,6 +439,7 @@ function recordFeature({ kind, key, value }: StoreRecord): Feature {
         messagesFeature(value.map(({ message }) => message)),
       );
     case 'attempt':
+      if (value.payment !== undefined) return 'sharedRates';
       if (isTypedResult(value.ack?.result)) return 'typedResults';
       if (value.resumesFree) return 'freeResumes';
       if (isDroppedResult(value.ack?.result)) return 'droppedResults';

@@ -37,6 +37,7 @@ export function findTopicProblem(topic: TopicRecord): string | undefined {
     return 'has limits in its settings but no state for them';
   if (topic.limiting === undefined && topic.pausedKeys !== undefined)
     return 'has paused keys but no state for limits';
+  if (topic.meters?.length !== settings.rates?.length) return 'does not have one meter for each rate';
   if (topic.deadOrdering === undefined && settings.deadRetention !== undefined)
     return 'bounds its dead letters but does not sort them';
   if (ready.bytes > topic.bytes) return 'has more ready bytes than total bytes';

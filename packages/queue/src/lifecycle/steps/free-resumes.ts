@@ -1,4 +1,4 @@
-// Decides which resumes a key's rate limit ignores, so that the rate does not depend on the number of a job's waits.
+// Decides which resumes the rates of keys and units ignore, so that their usage does not depend on the number of a job's waits.
 import { has } from '@rrmq/contract/features';
 import type { FlowRow } from '../../state/jobs/flow-rows.ts';
 import { listWaits } from '../../state/jobs/open-steps.ts';
@@ -16,7 +16,8 @@ export function noteResume(
   { flow, row }: { readonly flow: number; readonly row: FlowRow },
 ): void {
   const { keys } = topic.settings;
-  const hasRates = keys !== undefined && [keys, ...keys.exceptions].some(({ rate }) => rate);
+  const hasKeyRates = keys !== undefined && [keys, ...keys.exceptions].some(({ rate }) => rate);
+  const hasRates = hasKeyRates || topic.findRateOwner().meters !== undefined;
   if (!hasRates || !has(state, 'freeResumes')) return;
   if ((topic.delayed.find(sequence)?.history.deliveries ?? 0) === 0) return;
   if (hasRunnableFunction(state, flow, row) || listWaits(state.flows, flow, row).hasRetry) return;

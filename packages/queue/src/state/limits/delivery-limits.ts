@@ -40,6 +40,8 @@ interface LimitedTopic extends JobsOwner {
   readonly keyRates: KeyRates;
   readonly pausedKeys: KeyPauses;
   readonly leases: { readonly size: number };
+  readonly ratePausedUntil: number | undefined;
+  findRateOwner(): LimitedTopic;
 }
 
 /** A log time, and the cluster version whose rules apply. */
@@ -76,22 +78,27 @@ export interface ReviewTask {
 export const deliversDuringReview = ({ version }: Moment, { limiting }: LimitedTopic): boolean =>
   limiting?.review !== undefined && has(version, 'deliveryDuringKeyReview');
 
-/** Returns how many deliveries the topic's rate limit allows. Without `deliveryDuringKeyReview`, a recheck of the keys allows none. */
-export function deliverableIn(
-  { settings, limiting }: LimitedTopic,
-  { at, version }: Moment,
-): number {
-  if (limiting?.review !== undefined && !has(version, 'deliveryDuringKeyReview')) return 0;
+/**
+ * Returns how many deliveries the single `rate` and the pause of the topic's owner allow. `rates` depend on each job's
+ * cost, so `CostGate` applies them. Without `deliveryDuringKeyReview`, a recheck of the keys allows no delivery.
+ */
+export function deliverableIn(topic: LimitedTopic, { at, version }: Moment): number {
+  if (topic.limiting?.review !== undefined && !has(version, 'deliveryDuringKeyReview')) return 0;
+  const { settings, limiting, ratePausedUntil = 0 } = topic.findRateOwner();
+  if (ratePausedUntil > at) return 0;
   const { rate } = settings;
   return rate === undefined ? Infinity : allowanceOf(drained(limiting?.bucket, rate, at), rate);
 }
 
-/** Returns how many more leases the topic-wide limits allow now. The result can be negative. */
-export function leasableIn(topic: LimitedTopic, now: Moment): number {
-  const { limits, concurrency = Infinity } = topic.settings;
-  const freeLeases = Math.min(limits.maxInFlight, concurrency) - topic.leases.size;
-  return Math.min(freeLeases, deliverableIn(topic, now));
+/** Returns how many more leases the topic's concurrency allows. The result can be negative. */
+export function countFreeLeases({ settings, leases }: LimitedTopic): number {
+  const { limits, concurrency = Infinity } = settings;
+  return Math.min(limits.maxInFlight, concurrency) - leases.size;
 }
+
+/** Returns how many more leases the topic-wide limits allow now, except for `rates`. The result can be negative. */
+export const leasableIn = (topic: LimitedTopic, now: Moment): number =>
+  Math.min(countFreeLeases(topic), deliverableIn(topic, now));
 
 /** Counts deliveries toward the topic's rate limit, if it has one. */
 export function spendTopicRate(state: LimitContext, topic: LimitedTopic, deliveries: number): void {
@@ -106,13 +113,14 @@ export function spendTopicRate(state: LimitContext, topic: LimitedTopic, deliver
 }
 
 /**
- * Recomputes when the topic's rate limit next allows a delivery. Call this after the rate limit or the token bucket
- * changes.
+ * Recomputes when the topic's rate limit next allows a delivery. Call this after the rate limit, the token bucket or
+ * the pause changes.
  */
 export function noteRefill({ refills }: LimitContext, topic: LimitedTopic): void {
-  const { slot, settings, limiting } = topic;
+  const { slot, settings, limiting, ratePausedUntil } = topic;
   const { rate } = settings;
-  refills.note(slot, rate && limiting?.bucket && allowsAt(limiting.bucket, rate));
+  const refillAt = rate && limiting?.bucket && allowsAt(limiting.bucket, rate);
+  refills.note(slot, ratePausedUntil ? Math.max(refillAt ?? 0, ratePausedUntil) : refillAt);
 }
 
 /**

@@ -13,9 +13,10 @@ import {
   oneOf,
   struct,
   trailingParts,
+  u32Within,
   where,
 } from '../../bytes/layout.ts';
-import { PRIORITY_MAX } from '../../limits.ts';
+import { PRIORITY_MAX, RATES_MAX } from '../../limits.ts';
 import type { MessageState } from '../../message/message.ts';
 import { SUBSCRIBERS, type Subscriber, subscriptionFeature } from '../../settings/subscribers.ts';
 import {
@@ -35,6 +36,7 @@ import { TOPIC_INDEX, type TopicIndex } from '../jobs/job-index.ts';
 import { TOPIC_JOBS, type TopicJobs } from '../jobs/topic-jobs.ts';
 import type { Limiting, ReviewTask } from '../limits/delivery-limits.ts';
 import { KEY_PAUSES } from '../limits/key-pauses.ts';
+import { METER, type Meter } from '../limits/meter.ts';
 import { BUCKET } from '../limits/rate.ts';
 import type { DeadCounts } from '../messages/dead-letter-table.ts';
 import { DEAD_ORDERING, type DeadOrdering } from '../messages/dead-order.ts';
@@ -80,6 +82,10 @@ export interface TopicFields {
   deadOrdering: DeadOrdering | undefined;
   /** The size of what jobs hold besides their bodies and results, or `undefined` if the topic has never had any. */
   jobData: JobData | undefined;
+  /** The usage of each of `settings.rates`, including that of the topics that share them. */
+  meters: readonly Meter[] | undefined;
+  /** Log time until which a consumer has paused this topic and the topics that share its rates. It can be in the past. */
+  ratePausedUntil: number | undefined;
 }
 
 /** The stored state of a topic, excluding its messages and rows. */
@@ -205,6 +211,8 @@ const ABSENT = {
   jobData: undefined,
   deadDetailBytes: undefined,
   pausedKeys: undefined,
+  meters: undefined,
+  ratePausedUntil: undefined,
 } as const;
 
 type OptionalFields = Pick<TopicRecord, keyof typeof ABSENT>;
@@ -408,6 +416,8 @@ const PARTS: readonly (Part<OptionalFields> & { readonly feature: Feature })[] =
     fields: { redrive: SKIPPING_REDRIVE_TASK },
     isPresent: ({ redrive }) => redrive?.answers !== undefined,
   },
+  { bit: 15, feature: 'sharedRates', fields: { meters: listOf(u32Within(1, RATES_MAX), METER) } },
+  { bit: 16, feature: 'sharedRates', fields: { ratePausedUntil: U64 } },
 ];
 
 const OPTIONAL_PARTS = trailingParts<OptionalFields>(ABSENT, PARTS);
