@@ -15,7 +15,6 @@ function createWatches() {
     },
   };
   const queue = {
-    available: () => topic.available,
     has: () => true,
     restoring: () => undefined,
     topic: () => undefined,
@@ -25,6 +24,8 @@ function createWatches() {
   const watches = new ReadyWatches({
     queue,
     timers,
+    countAvailable: () => topic.available,
+    onLeft: () => undefined,
     filling: new FillingBatches({ group, queue, timers }, () => undefined),
     countUnrequested: () => topic.available - topic.requested,
   });

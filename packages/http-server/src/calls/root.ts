@@ -139,14 +139,18 @@ const ESCAPED = /[^ !#-[\]-\ud7ff\ue000-\uffff]/;
 /** Equivalent to `JSON.stringify`, but twice as fast for strings that need no escaping. */
 const jsonOf = (text: string): string => (ESCAPED.test(text) ? JSON.stringify(text) : `"${text}"`);
 
+/** A pop has no place among the topics that share a rate, so it gives way to a job that waits for its quota. */
+const isPoppable = ({ node }: Call, topic: string): boolean =>
+  node.queue.poppable(topic, node.group.logTime()) && !node.receives.isTurnBlocked(topic);
+
 /** Pops one message. If none is available, nothing is written to the log. */
 function pop(call: Call, topic: string): MaybeReply {
   const { queue } = call.node;
   // Messages that the purge will discard may still be in the topic.
   if (queue.isPurging(topic)) return retrySoon(call, () => pop(call, topic), PURGING);
-  if (!queue.poppable(topic)) {
+  if (!isPoppable(call, topic)) {
     return confirm(call, () =>
-      queue.poppable(topic) ? pop(call, topic) : emptyPopReply(queue, topic),
+      isPoppable(call, topic) ? pop(call, topic) : emptyPopReply(queue, topic),
     );
   }
   return propose(call, { kind: 'pop', topic }, (result) => {
@@ -154,7 +158,7 @@ function pop(call: Call, topic: string): MaybeReply {
       call.node.workers.popped(topic, result.topicNumber, result.head?.waitedMs);
     // A pop command skips only a limited number of expired messages. Try again if more messages remain.
     const isNone = !result.ok && result.code === 'no-message';
-    if (isNone && !call.isDone && queue.poppable(topic)) return pop(call, topic);
+    if (isNone && !call.isDone && isPoppable(call, topic)) return pop(call, topic);
     return ifStillLeading(
       call,
       isNone ? emptyPopReply(queue, topic) : popReply(queue, result, topic),

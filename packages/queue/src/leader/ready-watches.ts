@@ -33,9 +33,13 @@ export type WatchOutcome =
   | ReceiveFailure;
 
 interface ReadyWatchesOptions {
-  readonly queue: Pick<QueueView, 'available' | 'has' | 'restoring' | 'topic'>;
+  readonly queue: Pick<QueueView, 'has' | 'restoring' | 'topic'>;
   readonly timers: Pick<Ports['timers'], 'after'>;
   readonly filling: FillingBatches;
+  /** Counts the messages that a receive request could lease now. */
+  readonly countAvailable: (topic: string) => number;
+  /** Reports that a request no longer waits for a topic. */
+  readonly onLeft: (topic: string) => void;
   /** Counts the available messages that no receive command has requested yet. */
   readonly countUnrequested: (topic: string) => number;
 }
@@ -74,6 +78,16 @@ export class ReadyWatches {
 
   countFor(topic: string): number {
     return this.#byTopic.get(topic)?.size ?? 0;
+  }
+
+  /** Returns the terms of the oldest request for a topic. */
+  findTerms(topic: string): WatchedTopic | undefined {
+    const [first] = this.#byTopic.get(topic) ?? [];
+    return first?.terms;
+  }
+
+  listTopics(): Iterable<string> {
+    return this.#byTopic.keys();
   }
 
   /** Starts a request and returns a function that cancels it. Calls `done` once, possibly synchronously. */
@@ -117,6 +131,7 @@ export class ReadyWatches {
       const entries = this.#byTopic.get(entry.terms.topic);
       entries?.delete(entry);
       if (entries?.size === 0) this.#byTopic.delete(entry.terms.topic);
+      this.#options.onLeft(entry.terms.topic);
     }
     if (this.count > 0) return;
     this.#rounds.clear();
@@ -150,7 +165,7 @@ export class ReadyWatches {
 
   /** A purge or a receive command can end without changing the topic, so this also covers the messages that they hide. */
   #planRound(topic: string, count: number): void {
-    if (!this.#byTopic.has(topic) || this.#options.queue.available(topic) === 0) return;
+    if (!this.#byTopic.has(topic) || this.#options.countAvailable(topic) === 0) return;
     this.#rounds.set(topic, Math.max(count, this.#rounds.get(topic) ?? 0));
     this.#cancelRound ??= this.#options.timers.after(ROUND_MS, () => {
       this.#cancelRound = undefined;

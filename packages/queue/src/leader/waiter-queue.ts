@@ -264,6 +264,17 @@ export class WaiterQueue {
     return left;
   }
 
+  /** Returns the oldest waiter without a command in flight. One that lets its batch fill up comes after the others. */
+  findFirst(): Waiter | undefined {
+    let filling: Waiter | undefined;
+    for (const waiter of this.#waiting === 0 ? [] : this.#waiters) {
+      if (waiter.state !== 'waiting') continue;
+      if (!waitsToFill(waiter.request)) return waiter;
+      filling ??= waiter;
+    }
+    return filling;
+  }
+
   all(): Waiter[] {
     return [...this.#waiters];
   }

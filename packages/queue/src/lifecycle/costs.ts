@@ -87,7 +87,7 @@ export class CostGate {
   }
 
   #listCharges(found: ReadyMessage): Charge[] {
-    const job = priceJob(this.#topic, found);
+    const job = priceJob(this.#topic, found.run());
     return readMeters(this.#owner, this.#state.at).map(({ rate, meter }) => {
       const price = findPrice(rate, job);
       // A batch pays the calls of its most expensive job.
@@ -109,7 +109,11 @@ export function reportCost(state: QueueState, topic: Topic, lease: Lease, cost: 
     const total = findAmount(cost, unit) ?? refundable + excess;
     const added = Math.max(total - refundable - excess, 0);
     const refund = Math.max(refundable - total, 0);
-    return { added, refund, after: { unit, refundable: refundable - refund, excess: excess + added } };
+    return {
+      added,
+      refund,
+      after: { unit, refundable: refundable - refund, excess: excess + added },
+    };
   });
   owner.meters = rates.map(({ rate, meter }) => {
     const { added = 0, refund = 0 } = changes.find(({ after }) => after.unit === rate.unit) ?? {};

@@ -20,7 +20,9 @@ export function activityOf(
   const now = Math.max(at, applied.at);
   // No entry advances log time when `rates` allow a job again.
   const ratesAt = topic.findRateOwner().meters === undefined ? applied.at : now;
-  const isOpen = countFreeLeases(topic) > 0 && countWithinRates(topic, { at: ratesAt, version: applied.version }) > 0;
+  const isOpen =
+    countFreeLeases(topic) > 0 &&
+    countWithinRates(topic, { at: ratesAt, version: applied.version }) > 0;
   return {
     heldBack: isOpen ? ready.keys.counts.blockedCount : ready.count,
     available: availableIn(topic, { at: now, version: applied.version }),

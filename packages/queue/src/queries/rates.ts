@@ -1,6 +1,5 @@
 // Finds the usage of rates, and when they let a job start. Nothing here changes the state.
 import { findRateRefusal } from '../lifecycle/rate-owners.ts';
-import { jobFieldsIn } from '../message/message-encoding.ts';
 import { readable } from '../observations/write-only.ts';
 import type { Rate } from '../settings/limit-settings.ts';
 import type { Read } from '../state/jobs/flows-view.ts';
@@ -15,11 +14,16 @@ import {
   readMeters,
 } from '../state/limits/metered-rates.ts';
 import { allowsAt, drained } from '../state/limits/rate.ts';
-import type { ReadyMessage } from '../state/messages/ready-message.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, countUnlimited } from '../state/topics/topic.ts';
 import type { BatchChoice } from '../views/queue-view.ts';
-import type { HoldingRate, NextStart, RateHold, RateUsage, RatesView } from '../views/rates-view.ts';
+import type {
+  HoldingRate,
+  NextStart,
+  RateHold,
+  RateUsage,
+  RatesView,
+} from '../views/rates-view.ts';
 
 const DEFAULT_JOB: PricedJob = { cost: undefined, isFree: false };
 
@@ -62,12 +66,9 @@ function countStarts({ limiting, recentStarts }: Topic, rate: Rate, now: number)
 
 function findJob(topic: Topic, sequence: number | undefined): PricedJob {
   if (topic.findRateOwner().meters === undefined) return DEFAULT_JOB;
-  if (sequence === undefined) {
-    const next = topic.ready.next();
-    return next === undefined ? DEFAULT_JOB : priceJob(topic, next);
-  }
-  const run = topic.live.find(sequence);
-  return { cost: run && jobFieldsIn(run.head())?.cost, isFree: topic.resumesFree(sequence) };
+  const next = sequence ?? topic.ready.peek();
+  const message = next === undefined ? undefined : topic.live.find(next);
+  return message === undefined ? DEFAULT_JOB : priceJob(topic, message);
 }
 
 /** Returns what keeps the next job of a topic from starting. */
@@ -77,7 +78,12 @@ export const findNextHold = (topic: Topic, now: number): RateHold | undefined =>
 function findHold(topic: Topic, job: PricedJob, now: number): RateHold | undefined {
   const owner = topic.findRateOwner();
   const pausedUntil = findPause(owner, now);
-  let hold: RateHold = { owner: owner.name, startsAt: pausedUntil ?? now, pausedUntil, rate: undefined };
+  let hold: RateHold = {
+    owner: owner.name,
+    startsAt: pausedUntil ?? now,
+    pausedUntil,
+    rate: undefined,
+  };
   for (const { startsAt, rate } of listWaits(owner, job, now))
     if (startsAt > hold.startsAt) hold = { ...hold, startsAt, rate };
   return hold.startsAt > now ? hold : undefined;
@@ -87,7 +93,12 @@ function listWaits(owner: Topic, job: PricedJob, now: number) {
   const single = owner.settings.rate;
   if (single !== undefined) {
     const used = countStarts(owner, single, now);
-    const rate: HoldingRate = { ...single, used, cost: 1, by: used < single.limit ? 'pacing' : 'limit' };
+    const rate: HoldingRate = {
+      ...single,
+      used,
+      cost: 1,
+      by: used < single.limit ? 'pacing' : 'limit',
+    };
     return [{ startsAt: allowsAt(drained(owner.limiting?.bucket, single, now), single), rate }];
   }
   return readMeters(owner, now).map((each) => {
@@ -114,18 +125,13 @@ export function findNextStart(
   now: number,
 ): NextStart | undefined {
   const unlimited = countUnlimited(topic);
-  const first = unlimited === 0 ? undefined : findFirst(topic, choice);
+  const first = unlimited === 0 ? undefined : topic.ready.peek(choice);
   if (first === undefined) return undefined;
   const at = Math.max(now, appliedAt);
   const owner = topic.findRateOwner();
-  const job = owner.meters === undefined ? DEFAULT_JOB : priceJob(topic, first);
+  const job = findJob(topic, first);
   const hold = findHold(topic, job, at);
   if (hold !== undefined) return { at: hold.startsAt, count: 0 };
   const allowed = countStartable(readMeters(owner, at), job);
   return { at: now, count: Math.min(unlimited, allowed, deliverableIn(topic, { at, version })) };
-}
-
-function findFirst({ ready }: Topic, choice: BatchChoice): ReadyMessage | undefined {
-  if (choice.kind === 'key') return ready.nextIfUnblocked(choice.key);
-  return choice.kind === 'keyless' ? ready.nextKeyless() : ready.next();
 }

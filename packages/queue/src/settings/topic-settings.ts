@@ -30,7 +30,14 @@ import {
   TTL_MS_MAX,
 } from '../limits.ts';
 import { JITTER } from '../message/job-fields.ts';
-import { KEY_SETTINGS, type KeySettings, RATE, RATES, type Rate, type TopicRate } from './limit-settings.ts';
+import {
+  KEY_SETTINGS,
+  type KeySettings,
+  RATE,
+  RATES,
+  type Rate,
+  type TopicRate,
+} from './limit-settings.ts';
 import { type SettingLayout, field, flag, inside } from './setting-layout.ts';
 
 /** The complete settings of a topic. Callers fill in omitted values from `defaultTopicSettings`. */
@@ -441,11 +448,13 @@ export const settingsFeature = (settings: TopicSettings): Feature =>
 /** Returns whether a topic with these settings keeps the state of its rate and key limits. */
 export const hasWorkflowSettings = (settings: TopicSettings): boolean =>
   listStored(settings).some(
-    ({ feature }) => feature === 'deliveryLimits' || feature === 'subscriptions' || feature === 'sharedRates',
+    ({ feature }) =>
+      feature === 'deliveryLimits' || feature === 'subscriptions' || feature === 'sharedRates',
   );
 
 /** Returns whether other topics can name a topic with these settings in their `rateFrom`. */
-export const hasOwnRates = ({ rate, rates }: TopicSettings): boolean => (rate ?? rates) !== undefined;
+export const hasOwnRates = ({ rate, rates }: TopicSettings): boolean =>
+  (rate ?? rates) !== undefined;
 
 /** Returns whether a topic with these settings keeps job counters. */
 export const hasJobSettings = (settings: TopicSettings): boolean =>

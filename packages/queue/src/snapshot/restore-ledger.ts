@@ -18,7 +18,7 @@ import {
   u8Text,
 } from '../store/keys.ts';
 import { ensure } from '../store/store-map.ts';
-import { COUNTED_AS, countsOf } from '../verify/rules.ts';
+import { COUNTED_AS, countsOf, findRateOwners, hasRateOwner } from '../verify/rules.ts';
 
 /**
  * Maximum value of a counter in a backup. Sums of larger counters could lose precision. This is enough for a million
@@ -96,8 +96,10 @@ export class RestoreLedger {
   /** Whether every expected record has arrived. */
   get isComplete(): boolean {
     const { progress, topics, names } = this.#restore;
+    const owners = findRateOwners([...topics.values()].map(({ record }) => record));
     const isTopicComplete = ({ topic, record }: RestoredTopic) =>
       topic.leases.size === record.leases &&
+      hasRateOwner(record, owners) &&
       topic.subscribers.every((to) => to.keepIfMissing ?? names.has(to.topic));
     return (
       progress.pendingRecords === 0 &&

@@ -2,7 +2,7 @@ import { KEY_BYTES_MAX, PRIORITY_MAX } from '../limits.ts';
 import type { DeliveryHistory } from '../message/delivery-history.ts';
 import { needsJobRules } from '../message/job-fields.ts';
 import { type Message, isJobState } from '../message/message.ts';
-import { hasJobSettings, hasWorkflowSettings } from '../settings/topic-settings.ts';
+import { hasJobSettings, hasOwnRates, hasWorkflowSettings } from '../settings/topic-settings.ts';
 import type { ProducerRecord } from '../state/dedup/producers.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
 import type { KeyRow } from '../state/keys/key-rows.ts';
@@ -37,7 +37,8 @@ export function findTopicProblem(topic: TopicRecord): string | undefined {
     return 'has limits in its settings but no state for them';
   if (topic.limiting === undefined && topic.pausedKeys !== undefined)
     return 'has paused keys but no state for limits';
-  if (topic.meters?.length !== settings.rates?.length) return 'does not have one meter for each rate';
+  if (topic.meters?.length !== settings.rates?.length)
+    return 'does not have one meter for each rate';
   if (topic.deadOrdering === undefined && settings.deadRetention !== undefined)
     return 'bounds its dead letters but does not sort them';
   if (ready.bytes > topic.bytes) return 'has more ready bytes than total bytes';
@@ -52,6 +53,13 @@ export function findTopicProblem(topic: TopicRecord): string | undefined {
   });
   return areInOrder ? findJobsProblem(topic) : 'has sequence ranges that are out of order';
 }
+
+/** Returns the names of the topics that a `rateFrom` may name. */
+export const findRateOwners = (topics: readonly TopicRecord[]): ReadonlySet<string> =>
+  new Set(topics.filter(({ settings }) => hasOwnRates(settings)).map(({ name }) => name));
+
+export const hasRateOwner = ({ settings }: TopicRecord, owners: ReadonlySet<string>): boolean =>
+  settings.rateFrom === undefined || owners.has(settings.rateFrom);
 
 function findJobsProblem(topic: TopicRecord): string | undefined {
   const { jobs, settings, purge, delayed, lastSequence } = topic;

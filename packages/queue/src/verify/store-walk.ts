@@ -29,7 +29,7 @@ import {
 import { ReadMeter } from '../store/read-meter.ts';
 import { StoreCorrupt, type StoreReader, ensure, portionsOf } from '../store/store-map.ts';
 import type { StoreHost } from '../store/store.ts';
-import { areResultsValid } from './rules.ts';
+import { areResultsValid, findRateOwners, hasRateOwner } from './rules.ts';
 import { WalkedDedup } from './walked-dedup.ts';
 import { WalkedJobs } from './walked-jobs.ts';
 import { WalkedTopic } from './walked-topic.ts';
@@ -250,12 +250,14 @@ class StoreWalk {
       `expected ${schedules} schedules but found ${this.#schedules}`,
     );
     if (this.#isRestoring) return;
+    const owners = findRateOwners(Array.from(this.#topics.values(), ({ record }) => record));
     for (const topic of this.#topics.values()) {
       const { number, subscribers } = topic.record;
       const allExist = subscribers.every(
         (each) => each.keepIfMissing ?? this.#names.has(each.topic),
       );
       ensure(allExist, `a subscriber of topic ${number} does not exist`);
+      ensure(hasRateOwner(topic.record, owners), `the rates of topic ${number} have no owner`);
       const problem = topic.finish();
       if (problem !== undefined) throw new StoreCorrupt(`topic ${topic.record.number} ${problem}`);
     }

@@ -11,7 +11,8 @@ const SHARES = { anyTopic: 1 / 2, idleTopic: 3 / 4, smallJobs: 7 / 8 } as const;
 
 const NOTHING_READY = { count: 0, bytes: 0 } as const;
 
-type Queue = Pick<QueueView, 'available' | 'measureReady'>;
+type Queue = Pick<QueueView, 'available' | 'measureReady'> &
+  Partial<Pick<QueueView, 'findTurnOwner'>>;
 
 export class DeliveryRoom {
   readonly #queue: Queue;
@@ -56,7 +57,10 @@ export class DeliveryRoom {
     if (bytes < LARGE_BYTES_MIN) return bytes;
     const average = bytes / count;
     const countMax = Math.ceil(RECEIVE_BYTES_MAX / average);
-    return Math.round(average * Math.min(max, countMax, this.#queue.available(topic)));
+    // The last entry can be older than the refill of a rate that lets this topic take its turn.
+    const takesTurns = this.#queue.findTurnOwner?.(topic) !== undefined;
+    const available = takesTurns ? count : this.#queue.available(topic);
+    return Math.round(average * Math.min(max, countMax, available));
   }
 
   /** Reserves room for the next delivery if it is large, and returns the function that frees it. */

@@ -2,7 +2,7 @@
 import { CALLS, type Cost, findAmount } from '../../message/cost.ts';
 import { jobFieldsIn } from '../../message/message-encoding.ts';
 import type { TopicRate } from '../../settings/limit-settings.ts';
-import type { ReadyMessage } from '../messages/ready-message.ts';
+import type { MessageRun } from '../../store/message-run.ts';
 import {
   type Meter,
   capDebt,
@@ -41,10 +41,10 @@ export function readMeters({ settings, meters }: MeteredOwner, now: number): Met
 
 export const priceJob = (
   topic: { resumesFree(sequence: number): boolean },
-  found: ReadyMessage,
+  message: MessageRun,
 ): PricedJob => ({
-  cost: jobFieldsIn(found.run().head())?.cost,
-  isFree: topic.resumesFree(found.meta.sequence),
+  cost: jobFieldsIn(message.head())?.cost,
+  isFree: topic.resumesFree(message.sequence),
 });
 
 /** Returns what the start of a job pays to a rate, or `undefined` if the rate ignores that start. */

@@ -1,0 +1,266 @@
+/*
+ * Lets the topics that share rates take turns. The state machine enforces the limits, but it cannot know which topics have
+ * a waiting worker, so the order is the leader's and is not replicated.
+ *
+ * The topics of one owner wait in a line. The first one keeps its turn until its next job fits, so that small jobs cannot
+ * starve a large one. A line has one receive command in flight at a time, because only its result shows what is left.
+ */
+import type { BatchChoice, QueueView } from '../views/queue-view.ts';
+import type { NextStart, RateTurnsView } from '../views/rates-view.ts';
+import { DueTimers, type DueTimersOptions } from './due-timers.ts';
+import { type BatchTerms, type FillingBatches, NEXT_BATCH } from './filling-batches.ts';
+
+/**
+ * How long a topic keeps its place without a request that can take its job. This covers the gap between two long polls,
+ * and the one between the report of a watch and the receive request that follows it.
+ */
+export const TURN_GRACE_MS = 500;
+
+/** The longest wait of a timer. A forward jump of log time is noticed after this time. */
+const RECHECK_MS = 1000;
+
+/** A topic's turn at a time when its job fits. */
+export interface Turn {
+  readonly topic: string;
+  readonly choice: BatchChoice;
+  /** An estimate of how many jobs the topic can start. */
+  readonly count: number;
+  /** The topic's share of `count`, or `Infinity` if no other topic waits. */
+  readonly share: number;
+}
+
+export interface RateTurnsOptions extends DueTimersOptions {
+  readonly queue: Pick<QueueView, 'isPurging'> & Partial<RateTurnsView>;
+  readonly filling: FillingBatches;
+  /** Returns the terms of the receive request or the watch that would get the topic's next job. */
+  readonly findRequest: (topic: string) => BatchTerms | undefined;
+  /** Proposes a receive command if a request can take the turn, and returns whether it did. */
+  readonly propose: (turn: Turn) => boolean;
+  /** Reports that the results of `mayServe` or `countOffered` may have changed for a topic. */
+  readonly onChange: (topic: string) => void;
+}
+
+interface Place {
+  readonly line: Line;
+  /** The terms of the topic's latest request. */
+  terms: BatchTerms;
+  cancelGrace: (() => void) | undefined;
+}
+
+interface Line {
+  readonly owner: string;
+  /** The places by topic, starting with the topic whose turn it is. */
+  readonly places: Map<string, Place>;
+  /** The topic whose receive command is in flight. */
+  proposing: string | undefined;
+  /** Whether the first topic waits for its job to fit. */
+  isBlocked: boolean;
+  /** The turn that waits for a receive request. */
+  offer: Turn | undefined;
+}
+
+export class RateTurns {
+  readonly #options: RateTurnsOptions;
+  readonly #timers: DueTimers;
+  readonly #lines = new Map<string, Line>();
+  readonly #places = new Map<string, Place>();
+  readonly #proposing = new Map<string, Line>();
+  /** The lines that the next `run` examines. */
+  readonly #marked = new Set<Line>();
+  /** The topics that wait for a purge or a cancellation, which can end in an entry that does not change them. */
+  readonly #purging = new Set<string>();
+
+  constructor(options: RateTurnsOptions) {
+    this.#options = options;
+    this.#timers = new DueTimers(options, (owner) => {
+      const line = this.#lines.get(owner);
+      if (line !== undefined) this.#marked.add(line);
+      this.run();
+    });
+  }
+
+  /** Lists the topics that wait in a line. */
+  listTopics(): string[] {
+    return [...this.#places.keys()];
+  }
+
+  /** Returns whether a topic's receive commands must wait for their turn. */
+  includes(topic: string): boolean {
+    return this.#options.queue.findTurnOwner?.(topic) !== undefined;
+  }
+
+  /**
+   * Records that a topic or its requests have changed, and puts the topic in line if it has a request. `arriving` is a
+   * watch that has not joined yet. Call `run` afterward.
+   */
+  update(topic: string, arriving?: BatchTerms): void {
+    const owner = this.#options.queue.findTurnOwner?.(topic);
+    const before = this.#places.get(topic);
+    if (before !== undefined && before.line.owner !== owner) this.#remove(topic);
+    if (owner === undefined) return;
+    const terms = this.#options.findRequest(topic) ?? arriving;
+    const place = this.#places.get(topic) ?? (terms && this.#join(owner, terms));
+    if (place === undefined) return;
+    this.#marked.add(place.line);
+    place.terms = terms ?? place.terms;
+    // Renewed watches must not let a worker hold a turn that it does not take.
+    if (terms !== undefined && place.line.offer?.topic !== topic) endGrace(place);
+    this.noteLeft(topic);
+  }
+
+  /** Records that a request of a topic has ended. */
+  noteLeft(topic: string): void {
+    const place = this.#places.get(topic);
+    if (place !== undefined && this.#options.findRequest(topic) === undefined)
+      this.#startGrace(topic, place);
+  }
+
+  /** Records that a topic's command has ended, and returns whether that ends a turn. Call `runAll` to retry a refused one. */
+  noteEnded(topic: string): boolean {
+    const line = this.#proposing.get(topic);
+    if (line === undefined) return false;
+    this.#proposing.delete(topic);
+    line.proposing = undefined;
+    this.#marked.add(line);
+    return true;
+  }
+
+  /** Gives out the turns of the lines that have changed. */
+  run(): void {
+    for (const topic of this.#purging) {
+      if (this.#options.queue.isPurging(topic)) continue;
+      this.#purging.delete(topic);
+      this.update(topic);
+    }
+    for (const line of this.#marked) {
+      const topics = [...line.places.keys()];
+      if (line.proposing === undefined) this.#serve(line);
+      // Serving marks the line again. After a refused proposal, the caller decides when to retry.
+      this.#marked.delete(line);
+      const isIdle = line.places.size === 0 && line.proposing === undefined;
+      if (isIdle && this.#lines.get(line.owner) === line) this.#lines.delete(line.owner);
+      for (const topic of topics) this.#options.onChange(topic);
+    }
+  }
+
+  /** Works like `run` for every line. */
+  runAll(): void {
+    for (const line of this.#lines.values()) this.#marked.add(line);
+    this.run();
+  }
+
+  /** Returns whether a request would get a job without waiting for a rate. */
+  mayServe(terms: BatchTerms): boolean {
+    const now = this.#options.group.logTime();
+    if (now === undefined || this.isBlocked(terms.topic)) return false;
+    return (this.#findStart(terms, now)?.at ?? Infinity) <= now;
+  }
+
+  /** Returns whether a topic that shares rates with this one, or the topic itself, waits for its job to fit. */
+  isBlocked(topic: string): boolean {
+    const owner = this.#options.queue.findTurnOwner?.(topic);
+    return owner !== undefined && this.#lines.get(owner)?.isBlocked === true;
+  }
+
+  /** Returns how many jobs a topic may start in a turn that waits for a receive request. */
+  countOffered(topic: string): number {
+    const { offer } = this.#places.get(topic)?.line ?? {};
+    return offer?.topic === topic ? Math.min(offer.count, offer.share) : 0;
+  }
+
+  /** Works like `DueTimers.catchUp`. A turn is due now while other topics wait for its worker to take it. */
+  catchUp(): number {
+    const firstAt = this.#timers.catchUp();
+    for (const { places } of this.#lines.values()) {
+      const [first] = places.values();
+      if (places.size > 1 && first?.cancelGrace !== undefined)
+        return this.#options.group.logTime() ?? 0;
+    }
+    return firstAt;
+  }
+
+  clear(): void {
+    for (const place of this.#places.values()) endGrace(place);
+    this.#timers.stop();
+    for (const all of [this.#lines, this.#places, this.#proposing, this.#marked, this.#purging])
+      all.clear();
+  }
+
+  #join(owner: string, terms: BatchTerms): Place {
+    const line = this.#lines.get(owner) ?? {
+      owner,
+      places: new Map<string, Place>(),
+      proposing: undefined,
+      isBlocked: false,
+      offer: undefined,
+    };
+    const place = { line, terms, cancelGrace: undefined };
+    this.#lines.set(owner, line);
+    line.places.set(terms.topic, place);
+    this.#places.set(terms.topic, place);
+    return place;
+  }
+
+  #remove(topic: string): void {
+    const place = this.#places.get(topic);
+    if (place === undefined) return;
+    endGrace(place);
+    this.#places.delete(topic);
+    place.line.places.delete(topic);
+    if (place.line.offer?.topic === topic) place.line.offer = undefined;
+    this.#marked.add(place.line);
+  }
+
+  #startGrace(topic: string, place: Place): void {
+    place.cancelGrace ??= this.#options.timers.after(TURN_GRACE_MS, () => {
+      this.#remove(topic);
+      this.update(topic);
+      this.run();
+    });
+  }
+
+  /** Gives the turn to the first topic that has a job. The topics before it leave the line. */
+  #serve(line: Line): void {
+    const now = this.#options.group.logTime();
+    line.isBlocked = false;
+    line.offer = undefined;
+    this.#timers.cancel(line.owner);
+    if (now === undefined) return;
+    for (const [topic, place] of line.places) {
+      const isPurging = this.#options.queue.isPurging(topic);
+      if (isPurging) this.#purging.add(topic);
+      const start = isPurging ? undefined : this.#findStart(place.terms, now);
+      if (start === undefined) this.#remove(topic);
+      else if (start.at <= now) return this.#grant(topic, place, start);
+      else {
+        line.isBlocked = true;
+        return this.#timers.set(line.owner, start.at, Math.min(start.at - now, RECHECK_MS));
+      }
+    }
+  }
+
+  #grant(topic: string, place: Place, { choice, count }: NextStart & Pick<Turn, 'choice'>): void {
+    const { line } = place;
+    const share = line.places.size === 1 ? Infinity : Math.ceil(count / line.places.size);
+    const turn = { topic, choice, count, share };
+    // The command can end before `propose` returns.
+    line.proposing = topic;
+    this.#proposing.set(topic, line);
+    if (this.#options.propose(turn)) return this.#remove(topic);
+    this.noteEnded(topic);
+    line.offer = turn;
+    this.#startGrace(topic, place);
+  }
+
+  #findStart(terms: BatchTerms, now: number): (NextStart & Pick<Turn, 'choice'>) | undefined {
+    const { queue, filling } = this.#options;
+    const choice = (terms.fillMs ?? 0) === 0 ? NEXT_BATCH : filling.find(terms);
+    const start = choice && queue.findNextStart?.(terms.topic, choice, now);
+    return choice && start && { ...start, choice };
+  }
+}
+
+function endGrace(place: Place): void {
+  place.cancelGrace?.();
+  place.cancelGrace = undefined;
+}
