@@ -33,6 +33,7 @@ import { someBatchSteps, someMovingSteps } from './support/some-moves.ts';
 import { somePrioritySteps } from './support/some-priorities.ts';
 import { someRecoveries } from './support/some-recoveries.ts';
 import { someCompetingRequests } from './support/some-requests.ts';
+import { someSharedRates } from './support/some-shared-rates.ts';
 import { someRetriedHistories, someRetriedSteps } from './support/some-step-retries.ts';
 import { someSteps } from './support/some-steps.ts';
 import { someStrictSteps } from './support/some-strict-steps.ts';
@@ -226,6 +227,7 @@ describe('the machine', () => {
         withSmallBudget(someClosedWaits),
       ),
     ],
+    ['any history with shared rates and costs', someSharedRates.map((steps) => [RAISE, ...steps])],
     ['any history with topics of tasks', someTaskTopics.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that start by priority within their key',

@@ -58,6 +58,8 @@ const refusals: Readonly<Record<QueueRefusal, number>> = {
   'keyed-backlog': 3599324073531427,
   'too-many-paused-keys': 6140931873044592,
   'duplicate-of-dead-letter': 8863893508699070,
+  'invalid-rate-owner': 6931586053951769,
+  'rate-in-use': 2052901011352326,
 };
 
 const others: [QueueResult & { ok: true }, number][] = [

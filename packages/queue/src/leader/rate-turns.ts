@@ -25,7 +25,7 @@ export interface Turn {
   readonly choice: BatchChoice;
   /** An estimate of how many jobs the topic can start. */
   readonly count: number;
-  /** The topic's share of `count`, or `Infinity` if no other topic waits. */
+  /** The topic's share of the jobs that the rates allow now, or `Infinity` if no other topic waits. */
   readonly share: number;
 }
 
@@ -39,6 +39,8 @@ export interface RateTurnsOptions extends DueTimersOptions {
   /** Reports that the results of `mayServe` or `countOffered` may have changed for a topic. */
   readonly onChange: (topic: string) => void;
 }
+
+type Start = NextStart & Pick<Turn, 'choice'>;
 
 interface Place {
   readonly line: Line;
@@ -90,7 +92,7 @@ export class RateTurns {
   }
 
   /**
-   * Records that a topic or its requests have changed, and puts the topic in line if it has a request. `arriving` is a
+   * Records that a topic or its requests have changed, and puts the topic in line if it has a request and a job. `arriving` is a
    * watch that has not joined yet. Call `run` afterward.
    */
   update(topic: string, arriving?: BatchTerms): void {
@@ -186,7 +188,8 @@ export class RateTurns {
       all.clear();
   }
 
-  #join(owner: string, terms: BatchTerms): Place {
+  #join(owner: string, terms: BatchTerms): Place | undefined {
+    if (this.#findJob(terms, this.#options.group.logTime() ?? 0) === undefined) return undefined;
     const line = this.#lines.get(owner) ?? {
       owner,
       places: new Map<string, Place>(),
@@ -227,9 +230,7 @@ export class RateTurns {
     this.#timers.cancel(line.owner);
     if (now === undefined) return;
     for (const [topic, place] of line.places) {
-      const isPurging = this.#options.queue.isPurging(topic);
-      if (isPurging) this.#purging.add(topic);
-      const start = isPurging ? undefined : this.#findStart(place.terms, now);
+      const start = this.#findJob(place.terms, now);
       if (start === undefined) this.#remove(topic);
       else if (start.at <= now) return this.#grant(topic, place, start);
       else {
@@ -239,9 +240,9 @@ export class RateTurns {
     }
   }
 
-  #grant(topic: string, place: Place, { choice, count }: NextStart & Pick<Turn, 'choice'>): void {
+  #grant(topic: string, place: Place, { choice, count, allowed }: Start): void {
     const { line } = place;
-    const share = line.places.size === 1 ? Infinity : Math.ceil(count / line.places.size);
+    const share = line.places.size === 1 ? Infinity : Math.ceil(allowed / line.places.size);
     const turn = { topic, choice, count, share };
     // The command can end before `propose` returns.
     line.proposing = topic;
@@ -252,7 +253,14 @@ export class RateTurns {
     this.#startGrace(topic, place);
   }
 
-  #findStart(terms: BatchTerms, now: number): (NextStart & Pick<Turn, 'choice'>) | undefined {
+  /** Works like `#findStart`, but postpones a topic whose jobs a purge may discard. */
+  #findJob(terms: BatchTerms, now: number): Start | undefined {
+    if (!this.#options.queue.isPurging(terms.topic)) return this.#findStart(terms, now);
+    this.#purging.add(terms.topic);
+    return undefined;
+  }
+
+  #findStart(terms: BatchTerms, now: number): Start | undefined {
     const { queue, filling } = this.#options;
     const choice = (terms.fillMs ?? 0) === 0 ? NEXT_BATCH : filling.find(terms);
     const start = choice && queue.findNextStart?.(terms.topic, choice, now);

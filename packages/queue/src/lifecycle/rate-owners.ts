@@ -9,10 +9,11 @@ export function findRateRefusal(
   name: string,
   settings: TopicSettings | undefined,
 ): Refused | undefined {
-  const [sharer] = rateSharers.of(name);
   const { rateFrom } = settings ?? {};
-  if (sharer !== undefined && (settings === undefined || !hasOwnRates(settings)))
-    return { ok: false, code: 'rate-in-use', topic: sharer };
+  const keepsRates = settings !== undefined && hasOwnRates(settings);
+  // The order of the index depends on when a node has started.
+  const [sharer] = keepsRates ? [] : [...rateSharers.of(name)].toSorted();
+  if (sharer !== undefined) return { ok: false, code: 'rate-in-use', topic: sharer };
   if (rateFrom === undefined) return undefined;
   const owner = topics.get(rateFrom);
   if (rateFrom !== name && owner === undefined)

@@ -131,7 +131,8 @@ export function findNextStart(
   const owner = topic.findRateOwner();
   const job = findJob(topic, first);
   const hold = findHold(topic, job, at);
-  if (hold !== undefined) return { at: hold.startsAt, count: 0 };
-  const allowed = countStartable(readMeters(owner, at), job);
-  return { at: now, count: Math.min(unlimited, allowed, deliverableIn(topic, { at, version })) };
+  if (hold !== undefined) return { at: hold.startsAt, count: 0, allowed: 0 };
+  const metered = countStartable(readMeters(owner, at), job);
+  const allowed = Math.min(metered, deliverableIn(topic, { at, version }));
+  return { at: now, count: Math.min(unlimited, allowed), allowed };
 }

@@ -61,6 +61,8 @@ export interface RateTurnsView {
 
 export interface NextStart {
   readonly at: number;
-  /** If `at` has come, an estimate of how many jobs can start, which is at least 1. */
+  /** If `at` has come, an estimate of how many jobs the topic can start, which is at least 1. */
   readonly count: number;
+  /** An estimate of how many such jobs the rates allow in all topics together. */
+  readonly allowed: number;
 }

@@ -61,6 +61,7 @@ const withMessage = <Item extends { readonly message: IncomingMessage }>(item: I
 function asSettlement({ action, token: words, progress, ...rest }: DecodedSettlement): Settlement {
   const token = Buffer.from(Int32Array.from(words).buffer);
   const options = present({ ...rest, publish: rest.publish?.map(withMessage) });
+  if (action === 'cost') return { action, token, ...options, cost: rest.cost ?? {} };
   if (action !== 'progress') return { action, token, ...options };
   return { action, token, ...options, progress: progress ?? '' };
 }

@@ -219,6 +219,14 @@ describe('the turns of topics that share rates', () => {
     expect([world.countIn('a'), world.countIn('b')]).toEqual([2, 1]);
   });
 
+  it('let a topic take many jobs in one command while the others are idle', async () => {
+    const world = await RateWorld.start();
+    for (const topic of TOPICS) world.work(topic);
+    world.publish('a', repeat(10, 1));
+    world.pass(100);
+    expect([world.starts.length, countReceives(world)]).toEqual([10, 1]);
+  });
+
   it('go on after a proposal is refused', async () => {
     const world = await RateWorld.start();
     for (const topic of ['a', 'b']) world.publish(topic, [1]);

@@ -230,7 +230,9 @@ const keyUses = (state: ReferenceState, topic: ReferenceTopic): Due[] =>
 /** Returns the times at which rate-limited topics may deliver again. */
 const refills = ({ topics, at }: ReferenceState): number[] =>
   topics
-    .flatMap(({ used, settings: { rate } }) => (used && rate ? [freeAt(used, rate, 1)] : []))
+    .map(({ used, quota, settings: { rate } }) =>
+      Math.max(used && rate ? freeAt(used, rate, 1) : 0, quota.pausedUntil),
+    )
     .filter((time) => time > at);
 
 /** Returns the expiries of idempotency keys. Keys of the same age expire in arrival order, but traffic last. */

@@ -105,6 +105,7 @@ export function copyDead(
   const fields = {
     deadCopy,
     ...(job?.typedAttributes && { typedAttributes: job.typedAttributes }),
+    ...(job?.cost && { cost: job.cost }),
   };
   state.spent.chargedBytes += sizeOf(state, held) + Buffer.byteLength(reason);
   state.spent.deadCopies.push({

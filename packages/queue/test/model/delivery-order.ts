@@ -74,7 +74,7 @@ export function firstAlive(
   while (left.messages > 0 && left.bytes > 0) {
     left.messages -= 1;
     const sibling = last && firstOfKey(state, topic, last);
-    if (sibling !== undefined) return sibling;
+    if (sibling !== undefined && topic.mayStart(sibling)) return sibling;
     const { held, isEmpty, expiredBytes = 0 } = nextToDeliver(state, topic, left.priorityMax);
     const verdict = held && screen(state, topic, left, held);
     if (verdict === 'deliver') return held;

@@ -242,7 +242,7 @@ function isDeliverable(state: ReferenceState, { topic, held }: Job): boolean {
     return false;
   if (['all', 'ready'].includes(topic.purging?.state ?? '')) return false;
   reviewInUse(state, topic, key);
-  return key === undefined || topic.nextOfKey(key) === held;
+  return (key === undefined || topic.nextOfKey(key) === held) && topic.mayStart(held);
 }
 
 type Update = StepUpdate & { readonly duplicateOf?: number | undefined };

@@ -343,7 +343,9 @@ export function wake(state: ReferenceState, own: ModelStep): void {
   job.room = undefined;
   cancelTask(state, 'wake', own);
   const { keys } = own.topic.settings;
-  const hasRates = Boolean(keys?.rate) || keys?.exceptions.some(({ rate }) => rate) === true;
+  const hasRates =
+    Boolean(keys?.rate ?? own.topic.owner.settings.rates) ||
+    keys?.exceptions.some(({ rate }) => rate) === true;
   const mayRetry = job.calls.some(({ durable }) =>
     ['retrying', 'due', 'running'].includes(durable.phase),
   );

@@ -46,18 +46,19 @@ function lease(state: ReferenceState, topic: ReferenceTopic, command: Receive): 
   if (state.topics.every((each) => each.leased().length === 0)) state.steppedMs = 0;
   const leased: ModelMessage[] = [];
   const left = startSearch(state.limits.bytes);
+  const batch = byKey && new Array<ModelMessage>();
   while (leased.length < max && topic.leasable(at) > 0) {
     const last = sameKey && !byKey ? leased.at(-1)?.message : undefined;
     const held = byKey
       ? nextOfBatch(state, topic, left, leased.at(-1)?.message ?? byKey)
       : firstAlive(state, topic, left, last);
-    if (held === undefined) break;
+    if (held === undefined || !topic.mayStart(held, batch)) break;
     const { key } = held.message;
     const isSibling = key !== undefined && key === last?.key && !topic.heldKeys.isHeld(key);
     const mayBatch = retryInBatch && !topic.settings.keys?.byPriority;
     if (mayBatch && isSibling && topic.holders(key).length === 1) topic.batchKeys.add(key);
     left.bytes -= sizeOf(state, held);
-    grant(state, topic, held, { leaseMs, prefetched: prefetch === true, lane });
+    grant(state, topic, held, { leaseMs, prefetched: prefetch === true, lane }, batch);
     leased.push(held);
   }
   if (leased.length > 0) stepOfReview(topic, at, leased.length);
@@ -96,9 +97,14 @@ export function grant(
   topic: ReferenceTopic,
   held: ModelMessage,
   terms: Pick<Lease, 'leaseMs' | 'prefetched' | 'lane'>,
+  batch?: ModelMessage[],
 ): void {
   const { at, gaps } = state;
-  topic.use(at, 1);
+  if (topic.owner.quota.pay(topic.describeStart(held, batch), at)) {
+    batch?.push(held);
+    topic.usesJobs = true;
+  }
+  topic.owner.use(at, 1);
   topic.useKeyOf(held, at);
   topic.serve(held);
   held.deliveries += 1;
@@ -121,9 +127,10 @@ export function pop(state: ReferenceState, topic: ReferenceTopic): QueueResult {
   if (topic.deliverable(at) <= 0) return refused('no-message');
   const left = startSearch(RECEIVE_BYTES_MAX);
   const held = firstAlive(state, topic, left);
-  if (held === undefined) return refused('no-message');
+  if (held === undefined || !topic.mayStart(held)) return refused('no-message');
   const { key } = held.message;
-  topic.use(at, 1);
+  topic.owner.quota.pay(topic.describeStart(held), at);
+  topic.owner.use(at, 1);
   topic.useKeyOf(held, at);
   topic.serve(held);
   held.deliveries += 1;

@@ -53,6 +53,7 @@ import { remove } from './removing.ts';
 import { once } from './requests.ts';
 import { restoreOwnBackup, resumeRestored, skipIds } from './restoring.ts';
 import { advanceSchedules, onSchedule, putSchedule, replanSchedules } from './schedules.ts';
+import { checkOwners } from './shared-rates.ts';
 import { signal } from './signalling.ts';
 import { type ReferenceState, nothingSpent } from './state.ts';
 import { subscribe, subscriptionsOf, unsubscribe } from './subscriptions.ts';
@@ -204,7 +205,8 @@ export class ReferenceModel {
   poppable(topic: string): boolean {
     const found = this.#find(topic);
     if (found === undefined || found.paused.receiving) return false;
-    return found.first() !== undefined && found.deliverable(this.#state.at) > 0;
+    const next = found.first();
+    return next !== undefined && found.mayStart(next) && found.deliverable(this.#state.at) > 0;
   }
 
   nextDue(): number | undefined {
@@ -342,6 +344,8 @@ export class ReferenceModel {
 
   #create({ topic: name, settings = defaultTopicSettings }: CreateTopic): QueueResult {
     if (this.#find(name) !== undefined) return refused('topic-exists');
+    const refusal = checkOwners(this.#state.topics, name, settings);
+    if (refusal !== undefined) return refusal;
     this.#state.topicsCreated += 1;
     const { topicsCreated: topicNumber } = this.#state;
     this.#state.topics.push(new ReferenceTopic(name, topicNumber, settings, this.#state));
@@ -350,6 +354,8 @@ export class ReferenceModel {
 
   #delete(topic: ReferenceTopic, { expected }: DeleteTopic): QueueResult {
     if (isWrongVersion(topic, expected)) return refused('version-mismatch');
+    const refusal = checkOwners(this.#state.topics, topic.name, undefined);
+    if (refusal !== undefined) return refusal;
     const { number: topicNumber, held } = topic;
     const state = this.#state;
     state.leftovers.push(...dueTimes(state, topic));
@@ -388,7 +394,7 @@ function hasConflictingSettings(command: Command): boolean {
 function update(
   topic: ReferenceTopic,
   { settings, expected }: UpdateTopic,
-  { at, limits, counting }: ReferenceState,
+  { at, limits, counting, topics }: ReferenceState,
 ): QueueResult {
   if (isWrongVersion(topic, expected)) return refused('version-mismatch');
   const { settings: before } = topic;
@@ -397,6 +403,8 @@ function update(
   );
   if (hasBacklog && Boolean(settings.keys?.byPriority) !== Boolean(before.keys?.byPriority))
     return refused('keyed-backlog');
+  const refusal = checkOwners(topics, topic.name, settings);
+  if (refusal !== undefined) return refusal;
   if (!toBytes(SETTINGS, settings).equals(toBytes(SETTINGS, before))) {
     topic.version += 1;
     topic.use(at, 0);
@@ -404,6 +412,7 @@ function update(
       (settings.retention?.maxBytes ?? Infinity) < (before.retention?.maxBytes ?? Infinity);
     topic.limitsEarlier ||= counting !== undefined && topic.hasSteps && isLowered;
     topic.settings = settings;
+    topic.quota.configure(settings.rates, at);
     topic.usesJobs ||= hasJobSettings(settings);
     startSorting(topic, at);
     topic.use(at, 0);
@@ -427,6 +436,7 @@ function configure(state: ReferenceState, command: SetBudget | RenewSecret): Que
 
 function pause(state: ReferenceState, topic: ReferenceTopic, command: PauseTopic): QueueResult {
   const { publishing, receiving } = command;
+  if (receiving === false) topic.quota.pausedUntil = 0;
   if (publishing !== undefined) topic.paused = { ...topic.paused, publishing };
   if (receiving === true && topic.hasSteps && has(state, 'lastingTimerHolds')) {
     const { byRestore, ...paused } = topic.paused;

@@ -168,6 +168,10 @@ function settleLeased(state: ReferenceState, target: Leased, settlement: Settlem
     topic.usesJobs = true;
     return { ok: true, already: false };
   }
+  if (settlement.action === 'cost') {
+    if (topic.owner.quota.report(held, settlement.cost, state.at)) topic.usesJobs = true;
+    return { ok: true, already: false };
+  }
   const inherit = (each: FollowUp): FollowUp => ({
     ...each,
     message: inheritSchedule(state, topic, held, each.message),
@@ -226,7 +230,7 @@ export function rememberSettlement(
 function end(
   state: ReferenceState,
   target: Leased,
-  settlement: Exclude<Settlement, { action: 'extend' | 'progress' }>,
+  settlement: Exclude<Settlement, { action: 'extend' | 'progress' | 'cost' }>,
 ): void {
   const { at } = state;
   const { held } = target;
@@ -243,9 +247,12 @@ function end(
       break;
     }
     case 'release': {
-      const [{ key }, { delayMs = 0, pausesKey }] = [held.message, settlement];
+      const [{ key }, { delayMs = 0, pausesKey, pausesTopic }] = [held.message, settlement];
+      const { quota } = target.topic.owner;
+      if (pausesTopic && delayMs > 0) quota.pausedUntil = Math.max(quota.pausedUntil, at + delayMs);
       const isPaused =
-        pausesKey && key && delayMs > 0 && pauseKey(state, target.topic, key, at + delayMs);
+        pausesTopic ??
+        (pausesKey && key && delayMs > 0 && pauseKey(state, target.topic, key, at + delayMs));
       requeue(state, target, retryStatus(state, target, isPaused ? 0 : delayMs));
       break;
     }

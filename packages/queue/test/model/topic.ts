@@ -26,6 +26,7 @@ import {
   usedNow,
   usedOnce,
 } from './rate-limits.ts';
+import { Quota, type Start } from './shared-rates.ts';
 
 /**
  * A dedup ID. The ID expires at `until`, or later if a message in the topic still shows that ID. If an ID has
@@ -78,6 +79,7 @@ type RareCount = 'deduplicated' | 'replaced' | 'deadRemoved' | 'deadCopiesLost';
 interface Cluster extends Flows {
   readonly version: number;
   readonly at: number;
+  readonly topics: readonly ReferenceTopic[];
 }
 
 /** The clock offsets from `ReferenceState`. */
@@ -140,6 +142,7 @@ export class ReferenceTopic {
   sorting: { readonly since: number; sequence: number } | 'done' | undefined;
   /** The usage of the topic's rate limit. */
   used: Used | undefined;
+  readonly quota = new Quota();
   /** The rate limit usage of each key. */
   readonly keyUses = new Map<string, KeyUse>();
   /**
@@ -162,6 +165,7 @@ export class ReferenceTopic {
     this.name = name;
     this.number = number;
     this.settings = settings;
+    this.quota.configure(settings.rates, cluster.at);
     this.usesJobs = hasJobSettings(settings);
     this.sorting = settings.deadRetention && 'done';
   }
@@ -173,7 +177,9 @@ export class ReferenceTopic {
   add(content: Omit<Message, 'sequence'>, status: MessageStatus): ModelMessage {
     this.lastSequence += 1;
     this.counts.published += 1;
-    this.usesJobs ||= Object.keys(content.job ?? {}).some((name) => name !== 'links');
+    this.usesJobs ||= Object.keys(content.job ?? {}).some(
+      (name) => !['links', 'cost'].includes(name),
+    );
     this.hasSteps ||= content.job?.step !== undefined;
     const message = { ...content, sequence: this.lastSequence };
     const held = { message, status, deliveries: 0, failures: 0, history: [] };
@@ -286,6 +292,20 @@ export class ReferenceTopic {
     return key !== undefined && this.#blocked.has(key);
   }
 
+  /** The topic whose rates limit this one. */
+  get owner(): ReferenceTopic {
+    return this.#cluster.topics.find(({ name }) => name === this.settings.rateFrom) ?? this;
+  }
+
+  describeStart(held: ModelMessage, batch?: readonly ModelMessage[]): Start {
+    return { held, isFree: this.freeResumes.has(held), batch };
+  }
+
+  /** Returns whether the `rates` of the owner let a job start now. */
+  mayStart(held: ModelMessage, batch?: readonly ModelMessage[]): boolean {
+    return this.owner.quota.allows(this.describeStart(held, batch), this.#cluster.at);
+  }
+
   /** Counts deliveries toward the topic's rate limit. */
   use(at: number, deliveries: 0 | 1): void {
     const { rate } = this.settings;
@@ -312,9 +332,11 @@ export class ReferenceTopic {
 
   /** Returns how many deliveries the topic's rate limit allows now. */
   deliverable(at: number): number {
-    const { rate } = this.settings;
+    const { settings, used, quota } = this.owner;
+    const { rate } = settings;
+    if (quota.pausedUntil > at) return 0;
     if (this.reviewing !== undefined && !has(this.#cluster, 'deliveryDuringKeyReview')) return 0;
-    return rate === undefined ? Infinity : freeOf(usedNow(this.used, rate, at), rate);
+    return rate === undefined ? Infinity : freeOf(usedNow(used, rate, at), rate);
   }
 
   /** Returns how many more leases the topic-wide limits allow now. */
@@ -416,7 +438,9 @@ export class ReferenceTopic {
     const { concurrency = 1, rate } = this.settings.keys ?? {};
     const perKey = Math.min(concurrency ?? IN_FLIGHT_MAX, rate?.burst ?? Infinity);
     const keyed = Math.min(keys.size * perKey, this.unblocked().length - keyless.length);
-    return Math.max(0, Math.min(this.leasable(at), keyless.length + keyed));
+    const next = this.first();
+    const allowed = next ? this.owner.quota.estimate(this.describeStart(next), at) : 0;
+    return Math.max(0, Math.min(this.leasable(at), allowed, keyless.length + keyed));
   }
 
   stats(): TopicStats {

@@ -673,7 +673,37 @@ const version27: Row[] = [
 /** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
 const DEDUPLICATED = { contentType: '', body: Buffer.from('a'), dedupId: 'd' };
 
+/** A cost of 2 in the unit `a` and of 2^32 in the unit `b`. */
+const COST_HEX = '02 01000000 61 0200000000000000 01000000 62 0000000001000000';
+
 const version28: Row[] = [
+  createWith(
+    'rates',
+    `00000010 30750000 0a000000 ${DEFAULTS} 02
+     00 0500000000000000 e803000000000000 0100000000000000
+     03 0010a5d4e8000000 60ea000000000000 0900000000000000 01000000 61 0700000000000000`,
+    {
+      rates: [
+        { limit: 5, periodMs: 1000, burst: 1 },
+        { limit: 1e12, periodMs: 60_000, burst: 9, unit: 'a', defaultCost: 7 },
+      ],
+    },
+  ),
+  createWith('the rates of another topic', `00000020 30750000 0a000000 ${DEFAULTS} 01000000 75`, {
+    rateFrom: 'u',
+  }),
+  publishWith('a cost', `00 10 ${COST_HEX} 00`, { cost: { b: 2 ** 32, a: 2 } }),
+  settle('report of a cost', ['07 00', COST_HEX], {
+    action: 'cost',
+    token,
+    cost: { a: 2, b: 2 ** 32 },
+  }),
+  settle('release that pauses the topic', ['08 01', 'e803000000000000'], {
+    action: 'release',
+    token,
+    delayMs: 1000,
+    pausesTopic: true,
+  }),
   createWith('the default attempts of tasks', `0000000a 30750000 0a000000 ${DEFAULTS}`, {
     maxFailuresSource: 'default',
     runsTasks: true,

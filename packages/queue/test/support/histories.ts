@@ -33,7 +33,7 @@ type ClocksSet = { readonly kind: 'clocks-set' } & ClockStep;
 
 /** Settles one of the recent deliveries. */
 interface Pick {
-  readonly action: Exclude<Settlement['action'], 'progress'>;
+  readonly action: Exclude<Settlement['action'], 'progress' | 'cost'>;
   readonly nth: number;
 }
 

@@ -81,15 +81,17 @@ export function updateMeter(meter: Meter, { limit, periodMs }: Rate, now: number
   return { version: meter.version, at: now, debt, refilled, window };
 }
 
-/** Limits a debt, so that no charge keeps the bucket empty for longer than one period. */
-export const capDebt = (debt: number, { limit, burst }: Rate): number =>
-  Math.min(debt, burst - 1 + limit);
+/** Limits the debt, so that no charge keeps the bucket empty for longer than one period. */
+export function capDebt(meter: Meter, { limit, burst }: Rate): Meter {
+  const debt = burst - 1 + limit;
+  return meter.debt > debt ? { ...meter, debt, refilled: 0 } : meter;
+}
 
 /** Adds an amount to an up-to-date meter. */
 export function chargeMeter(meter: Meter, rate: Rate, amount: number): Meter {
   if (amount === 0) return meter;
   const window = addToWindow(meter.window, rate.periodMs, meter.at, amount);
-  return { ...meter, debt: capDebt(meter.debt + amount, rate), window };
+  return capDebt({ ...meter, debt: meter.debt + amount, window }, rate);
 }
 
 /** Returns an amount to the slice that was charged at `paidAt`. If that slice has expired, nothing changes. */

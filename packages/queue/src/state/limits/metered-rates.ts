@@ -81,7 +81,7 @@ export function carryMeters(
   return rates?.map((rate) => {
     const ofUnit = before.filter((each) => each.rate.unit === rate.unit);
     const same = ofUnit.find((each) => each.rate.periodMs === rate.periodMs)?.meter;
-    if (same !== undefined) return { ...same, debt: capDebt(same.debt, rate) };
+    if (same !== undefined) return capDebt(same, rate);
     const longest = ofUnit.toSorted((a, b) => b.rate.periodMs - a.rate.periodMs)[0]?.meter;
     const window = longest?.window.filter((slice) => slice.at + rate.periodMs > at) ?? [];
     return { version, at: longest?.at ?? at, debt: 0, refilled: 0, window };
