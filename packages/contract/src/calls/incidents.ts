@@ -77,6 +77,7 @@ const diagnosisSchema = object({
       'no-consumer',
       'workers-busy',
       'rate-limit',
+      'rate-paused',
       'concurrency-limit',
       'blocked-key',
       'dominant-key',
@@ -108,7 +109,12 @@ const diagnosisSchema = object({
     'ID of a message that occupies the key or waits for a retry.',
   ],
   subscriber: [anyString.exactOptional(), 'Subscriber that is full or paused.'],
-  until: [timeSchema.exactOptional(), 'Time the delay or the retry backoff of the message ends.'],
+  owner: [anyString.exactOptional(), 'Topic that owns the shared rate, if your token can see it.'],
+  unit: [anyString.exactOptional(), 'Unit of the rate that holds the message back.'],
+  until: [
+    timeSchema.exactOptional(),
+    'Time at which the delay, the retry backoff or the pause ends, or at which a rate is expected to let the message start.',
+  ],
 });
 
 export type Diagnosis = z.infer<typeof diagnosisSchema>;

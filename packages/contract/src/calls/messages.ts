@@ -1,6 +1,7 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
 import { FILTER_PARAMETERS } from '../http/parameters.ts';
+import { costField } from '../messages/costs.ts';
 import { MESSAGE_OPTIONS } from '../messages/message-options.ts';
 import { responseRetryFields } from '../messages/retries.ts';
 import { typedAttributesField } from '../messages/typed-attributes.ts';
@@ -73,6 +74,7 @@ export const messageFields = {
     'When the `dedupId` becomes free again, if the producer set that.',
   ],
   ...responseRetryFields,
+  cost: costField,
   flow: [
     object({
       id: anyString,

@@ -94,6 +94,10 @@ const recoveredSchema = strictObject({
 /** A message to publish. It must have exactly one of `body` and `bodyBase64`. */
 export const newMessageSchema = strictObject({
   ...requestFields('publish'),
+  checkCost: [
+    z.boolean('must be true or false').exactOptional(),
+    'With `false`, a `cost` above a limit of the topic is accepted instead of failing with `cost-above-limit`. The job then starts when nothing else counts toward that limit. Use it for a message that a refusal would lose, such as an outbox row. Default: `true`, or `false` with `recovered`.',
+  ],
   recovered: [
     recoveredSchema.exactOptional(),
     'Marks a job that comes from an export or a backup. `rrmq publish --messages` sets this field.',
@@ -286,6 +290,7 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
       'backoffInitialMs',
       'backoffMaxMs',
       'backoffJitter',
+      'cost',
       'traceParent',
       'traceState',
       'prefer',
@@ -303,6 +308,7 @@ To find out whether a node supports this encoding, send \`Accept-Encoding: ${BYT
       'producer-sequence-gap',
       'producer-fenced',
       'message-too-large',
+      'cost-above-limit',
       'too-many-copies',
       'duplicate-of-dead-letter',
       'partly-published',

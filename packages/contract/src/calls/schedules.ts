@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
+import { costField } from '../messages/costs.ts';
 import { responseRetryFields } from '../messages/retries.ts';
 import { typedAttributesField } from '../messages/typed-attributes.ts';
 import {
@@ -187,6 +188,7 @@ const messageSchema = object({
   delayMs: integer.exactOptional(),
   ttlMs: integer.exactOptional(),
   ...responseRetryFields,
+  cost: costField,
   attributes: attributesSchema,
   typedAttributes: typedAttributesField,
   body: z.unknown().exactOptional(),

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
+import { costSchema } from '../messages/costs.ts';
 import { deliveriesOf, tokenSchema } from '../messages/lease-token.ts';
 import {
   anyString,
@@ -96,8 +97,8 @@ const releaseDelayMs = [
 const releaseFields = {
   delayMs: releaseDelayMs,
   scope: [
-    oneOf(['job', 'key']).exactOptional(),
-    'With `key`, the delay pauses all messages that have the key of this message. Default: `job`.',
+    oneOf(['job', 'key', 'topic']).exactOptional(),
+    'With `key`, the delay pauses all messages that have the key of this message. With `topic`, it pauses the topic and every topic that shares its rates. Default: `job`.',
   ],
 } as const;
 const progress = [
@@ -118,6 +119,15 @@ const settlements = strictObject({
   progress: [
     listOf(strictObject({ token: [singleToken, token[1]], progress })).exactOptional(),
     'Progress reports. They do not extend the leases.',
+  ],
+  costs: [
+    listOf(
+      strictObject({
+        token: [singleToken, token[1]],
+        cost: [costSchema, 'True cost of the delivery so far, for the units that are known.'],
+      }),
+    ).exactOptional(),
+    "Cost reports, which correct the estimate that a delivery was charged. A report states the delivery's total, so repeating it is harmless.",
   ],
   ack: [
     listOf(
@@ -162,6 +172,7 @@ export function tokensOf(body: SettleBody): string[] {
   const all: string[] = [];
   for (const items of [
     body.progress,
+    body.costs,
     body.ack,
     body.nack,
     body.release,
@@ -286,7 +297,7 @@ export const settlingEndpoints = {
     ...settling,
     path: '/v1/topics/:topic/settle',
     summary:
-      'Settles deliveries in one request, using any combination of `progress`, `ack`, `nack`, `release`, `reject` and `extend`.',
+      'Settles deliveries in one request, using any combination of `progress`, `costs`, `ack`, `nack`, `release`, `reject` and `extend`.',
     notes:
       'Each settlement succeeds or fails independently, and the status is 200 even if some fail. Check `ok` in each result. Repeating an ack, nack, release or reject succeeds with `already: true`.\n\nA failed result has a `code`. `lease-lost` means that the lease expired, so another consumer may have the message. An ack still succeeds after the expiry, until the message is delivered again, changed, removed or dead. `cancelled` means that the message was deleted or rejected by another request. `settled-otherwise` means that the delivery was already settled in a different way. `invalid-token` means that the token is not valid for this topic.\n\nIf an ack cannot publish all of its messages, it fails with `unknown-target`, `paused`, `topic-full`, `message-too-large`, `too-many-copies` or `duplicate-of-dead-letter`. The last one names the dead letter in `deadLetter`. A failed ack publishes nothing and does not end the lease. A repeated ack publishes nothing either.\n\nWith `Prefer: dead-duplicates=skip`, an ack succeeds although dead letters have the `dedupId` of some of its messages, and publishes the others. Its result lists the former in `skipped`, each with its `position` in `publish` and its `deadLetter`. A repeated ack has that list only if the request has an `Idempotency-Key`.',
     parameters: ['worker', 'idempotencyKey', 'prefer', 'timeoutMs'],

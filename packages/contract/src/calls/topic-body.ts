@@ -12,33 +12,24 @@ import {
   strictObject,
   timeSchema,
   wellFormedText,
-  wholeNumber,
 } from '../schemas/fields.ts';
 import {
-  BURST_MAX,
   KEY_BYTES_MAX,
   KEY_EXCEPTIONS_MAX,
-  RATE_LIMIT_MAX,
-  RATE_PERIOD_MS_MAX,
   RESERVED_TAG_PREFIX,
   TAGS_BYTES_MAX,
   TAGS_MAX,
   TOPIC_NAME_BYTES_MAX,
 } from '../schemas/limits.ts';
+import {
+  rateSchema,
+  rateUsageSchema,
+  shownRateSchema,
+  shownRatesSchema,
+  topicRatesSchema,
+} from '../topics/rate-schemas.ts';
 import { customField, settingFields } from '../topics/setting-fields.ts';
 import { switchNames } from '../topics/topic-settings.ts';
-
-/** A delivery rate limit for a topic or for each of its keys. */
-export const rateSchema = strictObject({
-  limit: [wholeNumber(1, RATE_LIMIT_MAX), 'Maximum number of deliveries per period.'],
-  periodMs: [wholeNumber(1, RATE_PERIOD_MS_MAX), 'Length of the period.'],
-  burst: [
-    wholeNumber(1, BURST_MAX).exactOptional(),
-    'Maximum number of back-to-back deliveries after an idle period. Default: the number of deliveries that the rate allows in 100 ms, but at least 1 and at most `limit`. Only a burst above the default lets a period have more than `limit` deliveries.',
-  ],
-});
-
-export type RateBody = z.infer<typeof rateSchema>;
 
 /** Top-level topic settings, shared by the request and response schemas. */
 const commonFields = {
@@ -62,8 +53,7 @@ const { concurrency, onCopied, delayMs, maxCrashes } = settingFields(
   'maxCrashes',
 );
 
-const responseRate = object({ limit: integer, periodMs: integer, burst: integer }).nullable();
-const responseLimits = { concurrency: integer.nullable(), rate: responseRate };
+const responseLimits = { concurrency: integer.nullable(), rate: shownRateSchema.nullable() };
 
 const LIMITS =
   'Size limits, where `null` means unlimited. Dead letters do not count toward these limits.';
@@ -108,7 +98,11 @@ export const topicSettingsSchema = object({
   ],
   limits: [object(limitFields), LIMITS],
   concurrency: customField('concurrency', responseLimits.concurrency),
-  rate: customField('rate', responseRate),
+  rate: customField('rate', shownRatesSchema.nullable()),
+  rateFrom: [
+    anyString.exactOptional(),
+    'Topic whose rates this topic shares. Omitted if there is none.',
+  ],
   keys: [
     object({
       ...responseLimits,
@@ -155,7 +149,8 @@ export const putTopicBodySchema = partialObject({
   backoff: [partialObject(backoffFields), 'Exponential backoff applied after a nack.'],
   limits: [partialObject(limitFields), LIMITS],
   concurrency,
-  rate: customField('rate', rateSchema.nullable()),
+  rate: customField('rate', topicRatesSchema),
+  rateFrom: customField('rateFrom', shortText(TOPIC_NAME_BYTES_MAX).nullable()),
   keys: [
     partialObject({
       ...keyLimitFields,
@@ -380,6 +375,10 @@ export const topicSchema = object({
       waiting: [anyBoolean, 'True while the target topic is paused or full.'],
     }).exactOptional(),
     'The running redrive, if any.',
+  ],
+  rateUsage: [
+    rateUsageSchema.exactOptional(),
+    'How much of each limit is in use. Present if the topic has `rate` or `rateFrom`.',
   ],
   stats: [topicStatsSchema, 'Message counts and rates.'],
 });

@@ -43,7 +43,7 @@ export const problemCodes = {
   'unknown-path': none(404, false, 'Endpoint not found'),
   'unknown-topic': none(404, false, 'Topic not found'),
   'unknown-message': none(404, false, 'Message not found'),
-  /** The destination topic of a redrive, replay, move task, `deadLetterTo` or `copyDeadTo` does not exist. */
+  /** The destination topic of a redrive, replay, move task, `deadLetterTo` or `copyDeadTo`, or the topic in `rateFrom`, does not exist. */
   'unknown-target': none(404, false, 'Target topic not found'),
   'unknown-source': none(404, false, 'Source topic not found'),
   'unknown-subscription': none(404, false, 'Subscription not found'),
@@ -67,6 +67,10 @@ export const problemCodes = {
   'subscription-loop': none(409, false, 'Subscription would create a loop'),
   /** `keys.byPriority` cannot be turned on or off until no ready job has a key. */
   'keyed-backlog': none(409, false, 'Topic has ready jobs with keys'),
+  /** The topic in `rateFrom` has no `rate` of its own. */
+  'invalid-rate-owner': none(409, false, 'Topic in rateFrom has no rate of its own'),
+  /** A topic cannot be deleted, lose its `rate` or gain a `rateFrom` while other topics share its rates. */
+  'rate-in-use': none(409, false, 'Other topics share the rates of this topic'),
   'too-many-paused-keys': none(409, false, 'Too many paused keys'),
   /** A dead letter has the `dedupId`. Redrive or delete that job. */
   'duplicate-of-dead-letter': none(409, false, 'Deduplication ID belongs to a dead letter'),
@@ -136,6 +140,8 @@ export const problemCodes = {
   'unsupported-media-type': none(415, false, 'Unsupported media type'),
   /** An NDJSON upload failed partway through. See `partlyPublishedSchema`. */
   'partly-published': none(422, false, 'Only some lines were published'),
+  /** The `cost` of a published message exceeds the limit of one of the topic's rates. */
+  'cost-above-limit': none(422, false, 'Cost exceeds a rate limit of the topic'),
   'key-reused': none(422, false, 'Idempotency key was used for a different request'),
   /** The producer already used this sequence number for a different number of messages. */
   'producer-step-reused': none(

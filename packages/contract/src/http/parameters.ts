@@ -500,6 +500,13 @@ export const v1Parameters = {
       "Position of this request among the producer's publish requests to the topic, starting at 1. A request that repeats a number does not add its messages again.",
   },
   ...optionParameters,
+  cost: {
+    in: 'header',
+    name: headers.cost,
+    schema: anyString,
+    summary:
+      'Sets the `cost` of each published message that has none, as in `tokens=5000, images=2`.',
+  },
   worker: {
     in: 'header',
     name: headers.worker,

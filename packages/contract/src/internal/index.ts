@@ -124,8 +124,6 @@ export {
 } from '../calls/tokens.ts';
 export {
   type PutTopicBody,
-  type RateBody,
-  rateSchema,
   type TopicBody,
   type TopicSettingsBody,
   type TopicStatsBody,
@@ -133,6 +131,13 @@ export {
   putTopicBodySchema,
   topicSchema,
 } from '../calls/topic-body.ts';
+export {
+  type RateBody,
+  type RateUsageBody,
+  type TopicRateBody,
+  rateSchema,
+} from '../topics/rate-schemas.ts';
+export { CALLS_UNIT, UNIT_RULE, costText, isUnit, listRates, readCost } from '../topics/rates.ts';
 export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { countAnswered, describeAnswered, sumAnswered } from '../responses/answered-jobs.ts';

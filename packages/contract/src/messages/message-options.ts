@@ -18,10 +18,12 @@ import {
   ATTRIBUTES_MAX,
   KEY_BYTES_MAX,
   PRIORITY_MAX,
+  RATES_MAX,
   TTL_MS_MAX,
   TYPED_ATTRIBUTES_BYTES_MAX,
 } from '../schemas/limits.ts';
 import { TOPIC_SETTINGS } from '../topics/topic-settings.ts';
+import { costSchema } from './costs.ts';
 import { backoffFields, maxFailuresSchema } from './retries.ts';
 import { newTypedAttributesSchema } from './typed-attributes.ts';
 
@@ -165,6 +167,15 @@ export const MESSAGE_OPTIONS = {
         help: `Shorten each retry delay by a random share of up to this, 0 to 1 ${FROM_TOPIC}`,
       },
     },
+  },
+  cost: {
+    schema: costSchema,
+    contexts: NEW,
+    feature: 'sharedRates',
+    header: 'cost',
+    flag: '--cost <unit=amount>',
+    help: "Estimated cost in a unit of the topic's rates, e.g. tokens=5000 (repeatable; default: the rate's default cost)",
+    description: `Estimated cost in up to ${RATES_MAX} units, such as \`{"tokens":5000}\`. A topic ignores the units that it has no rate for. Default: the \`defaultCost\` of each rate.`,
   },
   dedupUntil: {
     schema: oneOf(['finished', 'started']),

@@ -21,16 +21,12 @@ import { schedulePageSchema, scheduleSchema } from '../calls/schedules.ts';
 import { followUpSchema, settleBodySchema, settledSchema } from '../calls/settling.ts';
 import { stepChangesSchema } from '../calls/step-bodies.ts';
 import { subscriptionSchema } from '../calls/subscriptions.ts';
-import {
-  rateSchema,
-  topicSchema,
-  topicSettingsSchema,
-  topicStatsSchema,
-} from '../calls/topic-body.ts';
+import { topicSchema, topicSettingsSchema, topicStatsSchema } from '../calls/topic-body.ts';
 import { pauseBodySchema, pauseReplySchema, topicPageSchema } from '../calls/topics.ts';
 import { problemSchema } from '../errors/problems.ts';
 import { attributesSchema, fieldDescriptions, valuesByName } from '../schemas/fields.ts';
 import { ATTRIBUTES_MAX } from '../schemas/limits.ts';
+import { rateSchema, topicRateSchema } from '../topics/rate-schemas.ts';
 import { capitalized, endpointsById } from './examples.ts';
 import type { JsonSchema } from './specification.ts';
 
@@ -64,6 +60,7 @@ const named: Readonly<Record<string, z.ZodType>> = {
   FlowStep: flowStepSchema,
   StepChanges: stepChangesSchema,
   Rate: rateSchema,
+  TopicRate: topicRateSchema,
   Subscription: subscriptionSchema,
   Schedule: scheduleSchema,
   SchedulePage: schedulePageSchema,

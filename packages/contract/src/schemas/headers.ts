@@ -17,7 +17,7 @@ export const headers = {
    * an idempotency key of that age, the request fails with `request-forgotten` instead of running again.
    */
   idempotencyAgeMs: 'Idempotency-Age-Ms',
-  /** This and the next eleven headers set message options in a publish request. See `MESSAGE_OPTIONS`. */
+  /** This and the next twelve headers set message options in a publish request. See `MESSAGE_OPTIONS`. */
   key: 'RRMQ-Key',
   priority: 'RRMQ-Priority',
   delayMs: 'RRMQ-Delay-Ms',
@@ -30,6 +30,7 @@ export const headers = {
   backoffInitialMs: 'RRMQ-Backoff-Initial-Ms',
   backoffMaxMs: 'RRMQ-Backoff-Max-Ms',
   backoffJitter: 'RRMQ-Backoff-Jitter',
+  cost: 'RRMQ-Cost',
   /** Prefix of the headers that set message attributes. The lowercased suffix is the attribute name. */
   attributePrefix: 'RRMQ-Attribute-',
   /** Trace context of a publish request (https://www.w3.org/TR/trace-context/), stored as message attributes. */

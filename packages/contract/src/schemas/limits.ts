@@ -131,12 +131,18 @@ export const KEY_EXCEPTIONS_MAX = 1000;
 /** Maximum number of keys per topic that operators can pause. Handlers can pause as many again for a while. */
 export const PAUSED_KEYS_MAX = 1000;
 
-/** Maximum `limit` of a rate limit. */
+/** Maximum `limit` of a rate without a unit. */
 export const RATE_LIMIT_MAX = 1_000_000;
 /** Maximum `periodMs` of a rate limit (31 days). */
 export const RATE_PERIOD_MS_MAX = 2_678_400_000;
-/** Maximum `burst` of a rate limit. */
+/** Maximum `burst` of a rate without a unit. */
 export const BURST_MAX = 100_000;
+/** Maximum number of rates of a topic, and of units in a cost. */
+export const RATES_MAX = 4;
+/** Maximum length of the name of a unit. */
+export const UNIT_LENGTH_MAX = 32;
+/** Maximum cost in one unit, and maximum `limit` of a rate with a unit. The sum of a batch stays a safe integer. */
+export const COST_MAX = 1_000_000_000_000;
 
 /**
  * Maximum number of subscribers per topic, and also the maximum number of sources. Both limits include indirect

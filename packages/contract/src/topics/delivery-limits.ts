@@ -7,6 +7,7 @@ interface Limits {
 
 /** The topic settings that limit deliveries, in the format of either the HTTP API or the queue. */
 interface DeliveryLimits extends Limits {
+  readonly rateFrom?: unknown;
   readonly limits: { readonly maxInFlight: number };
   readonly keys?: Limits & {
     readonly exceptions: Readonly<Record<string, Limits>> | readonly Limits[];
@@ -20,8 +21,10 @@ interface DeliveryLimits extends Limits {
  * A per-key concurrency of 1 is the default and does not count. It only keeps a key's messages in order, so a
  * prefetched message is always the one that would run next for its key.
  */
-export function hasDeliveryLimits({ concurrency, rate, limits, keys }: DeliveryLimits): boolean {
-  if (isSet(concurrency) || isSet(rate) || limits.maxInFlight < MAX_IN_FLIGHT_DEFAULT) return true;
+export function hasDeliveryLimits(settings: DeliveryLimits): boolean {
+  const { concurrency, rate, rateFrom, limits, keys } = settings;
+  if (isSet(concurrency) || isSet(rate) || isSet(rateFrom)) return true;
+  if (limits.maxInFlight < MAX_IN_FLIGHT_DEFAULT) return true;
   return keys !== undefined && (limitsKey(keys) || Object.values(keys.exceptions).some(limitsKey));
 }
 

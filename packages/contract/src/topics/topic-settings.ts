@@ -13,6 +13,7 @@ import {
   LEASE_MS_MAX,
   LEASE_MS_MIN,
   MAX_IN_FLIGHT_DEFAULT,
+  RATES_MAX,
   RESERVED_TAG_PREFIX,
   TAGS_BYTES_MAX,
   TAGS_MAX,
@@ -28,7 +29,7 @@ type Values =
     }
   | { readonly kind: 'choice'; readonly choices: Readonly<Record<string, string>> }
   | { readonly kind: 'switch'; readonly default: boolean }
-  | { readonly kind: 'fraction' | 'topic' | 'rate' | 'exceptions' | 'tags' };
+  | { readonly kind: 'fraction' | 'topic' | 'rate' | 'rates' | 'exceptions' | 'tags' };
 
 /** The CLI's option for a setting. The CLI appends the default to `help`, unless the default is `null` or an object. */
 type Flag = { readonly flag: `--${string}`; readonly help: string } | { readonly flag: null };
@@ -274,13 +275,23 @@ export const TOPIC_SETTINGS = {
       'Maximum number of messages leased at a time across the topic. With `null`, only `limits.maxInFlight` applies.',
   },
   rate: {
-    kind: 'rate',
+    kind: 'rates',
     default: null,
     feature: 'deliveryLimits',
     label: 'Rate',
     flag: '--rate',
-    help: 'Maximum delivery rate, e.g. 100/min or 10/15s (default: no limit)',
-    description: 'Delivery rate limit for the whole topic, or `null` for no limit.',
+    help: 'Maximum delivery rate, e.g. 100/min, "500 calls/min" or "400000 tokens/min, default cost 2000" (repeatable; default: no limit)',
+    description: `Rate limit for the whole topic, an array of up to ${RATES_MAX} limits that all apply, or \`null\` for no limit. A response has an array, except for a single rate without a unit.`,
+  },
+  rateFrom: {
+    kind: 'topic',
+    default: null,
+    feature: 'sharedRates',
+    label: 'Share the rates of',
+    flag: '--rate-from',
+    help: 'Share the rates of another topic instead of having its own (default: none)',
+    description:
+      'Topic whose rates this topic shares, instead of having a `rate`. That topic must have a `rate`. To set it, a client token needs the `manage` scope on both topics.',
   },
   'keys.concurrency': {
     kind: 'count',
