@@ -112,6 +112,7 @@ export function deliveryRecord(delivery: Delivery): MessageRecord<unknown> {
     dedupUntil: delivery.dedupUntil,
     maxCrashes: delivery.maxCrashes,
     crashes: delivery.crashes || undefined,
+    cost: delivery.cost,
   };
   return Object.assign(fields, bodyFieldsOf(delivery.body));
 }

@@ -7,6 +7,7 @@ it('the settings dialog shows every setting that can be changed exactly once', (
   const limitFields = [
     'concurrency',
     'rate',
+    'rateFrom',
     'keys.concurrency',
     'keys.rate',
     'keys.exceptions',

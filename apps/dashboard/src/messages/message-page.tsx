@@ -1,3 +1,4 @@
+import { costText } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { hasCode } from '../api.ts';
 import { saveFile } from '../components/download.tsx';
@@ -292,6 +293,7 @@ function Fields(loaded: Loaded) {
     Crashes: maxCrashes ? `${formatCount(crashes ?? 0)} of ${formatCount(maxCrashes)}` : crashes,
     'Retry overrides': describeOverrides(message),
     Priority: message.priority,
+    Cost: message.cost && costText(message.cost),
     Key: key === undefined ? undefined : linkTo('key', key, key),
     'Deduplication ID': message.dedupId,
     'Unique until': message.dedupUntil,

@@ -21,6 +21,7 @@ import {
   encodeMessage,
 } from './message-fields.tsx';
 import { OriginalFields, useReplacement } from './republishing.tsx';
+import { CostField, costOf } from './cost-field.tsx';
 import { RetryFields, overridesOf } from './retry-fields.tsx';
 
 interface Props extends DialogProps {
@@ -53,6 +54,7 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       priority: numberOf(form, 'priority'),
       delayMs: durationOf(form, 'delayMs'),
       ttlMs: durationOf(form, 'ttlMs'),
+      cost: costOf(form),
       ...overridesOf(form),
       ...readDedupFields(form),
     });
@@ -86,6 +88,7 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       </MessageFields>
       <div class="fields">
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
+<CostField cost={original?.cost} />
       </div>
       <RetryFields original={original} />
       <DedupFields />

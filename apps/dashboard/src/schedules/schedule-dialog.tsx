@@ -25,6 +25,7 @@ import {
   encodeContent,
   encodeMessage,
 } from '../messages/message-fields.tsx';
+import { CostField, costOf } from '../messages/cost-field.tsx';
 import { RetryFields, overridesOf } from '../messages/retry-fields.tsx';
 import { pause } from '../polling.ts';
 import { go, scheduleHref } from '../route.ts';
@@ -99,6 +100,7 @@ function ScheduledMessageFields({ message }: { message: Schedule['message'] | un
         </Field>
         <NumberField name="priority" label="Priority" placeholder="4" value={priority} />
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
+<CostField cost={message?.cost} />
       </MessageFields>
       <RetryFields original={message} />
     </fieldset>
@@ -113,6 +115,7 @@ async function encodeScheduled(form: FormData, original?: Schedule['message']): 
     priority: numberOf(form, 'priority'),
     delayMs: durationOf(form, 'delayMs'),
     ttlMs: durationOf(form, 'ttlMs'),
+    cost: costOf(form),
     ...overridesOf(form),
   });
 }

@@ -1,3 +1,4 @@
+import { costText } from '@rrmq/contract/internal';
 import { call, hasCode, ifMatch, schedulePath } from '../api.ts';
 import { Dialog, type DialogProps, DialogButton, act } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
@@ -162,6 +163,7 @@ function Fields(schedule: Schedule) {
     Priority: priority,
     Delay: delayMs && formatExactDuration(delayMs),
     'Time to live': ttlMs && formatExactDuration(ttlMs),
+    Cost: message.cost && costText(message.cost),
     'Retry overrides': describeOverrides(message),
   };
   return (

@@ -5,10 +5,11 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { Choice, NumberField, RateField, rateOf } from '../components/fields.tsx';
 import { Field, editedTextOf, numberOf, textOf } from '../components/forms.tsx';
 import { type KeySettings, type LimitPair, type Rate, describeLimits } from './limits.tsx';
+import { TopicRateFields, readTopicRates } from './rate-fields.tsx';
 
 interface Props {
   readonly settings: TopicSettingsBody;
-  /** Called when an exception is added or removed, which fires no `input` event. */
+  /** Called when an exception or a rate is added or removed, which fires no `input` event. */
   readonly onEdit: () => void;
 }
 
@@ -19,11 +20,16 @@ export function LimitFields({ settings, onEdit }: Props) {
     <>
       <fieldset>
         <legend>Topic limits</legend>
-        <PairFields prefix="topic" pair={settings} />
+        <TopicRateFields settings={settings} onEdit={onEdit}>
+          <ConcurrencyField prefix="topic" value={settings.concurrency} />
+        </TopicRateFields>
       </fieldset>
       <fieldset>
         <legend>Per-key limits</legend>
-        <PairFields prefix="keys" pair={keys} />
+        <div class="fields">
+          <ConcurrencyField prefix="keys" value={keys.concurrency} />
+          <RateFields prefix="keys" rate={keys.rate} />
+        </div>
         <small class="muted">
           Jobs with the same key stay in order only if the concurrency is 1.
         </small>
@@ -43,18 +49,15 @@ export function LimitFields({ settings, onEdit }: Props) {
   );
 }
 
-function PairFields({ prefix, pair }: { prefix: string; pair: LimitPair }) {
+function ConcurrencyField({ prefix, value }: { prefix: string; value: number | null }) {
   return (
-    <div class="fields">
       <NumberField
         name={`${prefix}.concurrency`}
         label={TOPIC_SETTINGS.concurrency.label}
         min={1}
         placeholder="no limit"
-        value={pair.concurrency}
-      />
-      <RateFields prefix={prefix} rate={pair.rate} />
-    </div>
+        value={value}
+/>
   );
 }
 
@@ -236,7 +239,7 @@ function readLimitPair(form: FormData, prefix: string) {
 }
 
 /** Reads the settings entered in `LimitFields` from the form. */
-export function readLimits(form: FormData, { keys }: TopicSettingsBody): object {
+export function readLimits(form: FormData, { keys, rateFrom }: TopicSettingsBody): object {
   if (keys === undefined) return {};
   const holdsDuringCalls = form.has('keys.holdDuringCalls');
   const known = Object.entries(keys.exceptions);
@@ -250,7 +253,8 @@ export function readLimits(form: FormData, { keys }: TopicSettingsBody): object 
     exceptions.set(key, isEdited ? readLimitPair(form, String(row)) : own);
   }
   return {
-    ...readLimitPair(form, 'topic'),
+    concurrency: numberOf(form, 'topic.concurrency') ?? null,
+    ...readTopicRates(form, rateFrom),
     keys: {
       ...keys,
       ...readLimitPair(form, 'keys'),

@@ -1,6 +1,12 @@
 // Text descriptions of topic and per-key limits.
-import type { TopicSettingsBody } from '@rrmq/contract/internal';
-import { formatCount, formatExactDuration } from '../format.ts';
+import {
+  type RateUsageBody,
+  type TopicRateBody,
+  type TopicSettingsBody,
+  listRates,
+} from '@rrmq/contract/internal';
+import { formatCount, formatDateTime, formatExactDuration } from '../format.ts';
+import { topicHref } from '../route.ts';
 
 export type KeySettings = NonNullable<TopicSettingsBody['keys']>;
 export type Rate = NonNullable<KeySettings['rate']>;
@@ -17,11 +23,19 @@ function describeConcurrency(concurrency: LimitPair['concurrency']): string {
   return `concurrency ${concurrency === null ? 'unlimited' : formatCount(concurrency)}`;
 }
 
-function describeRate(rate: LimitPair['rate']): string {
+function describeRate(rate: TopicRateBody | null | undefined): string {
   if (rate === undefined) return `rate ${AS_OTHERS}`;
   if (rate === null) return 'rate unlimited';
-  const { limit, periodMs, burst } = rate;
-  return `rate ${formatCount(limit)} per ${formatExactDuration(periodMs)} (burst ${formatCount(burst)})`;
+  const { limit, periodMs, burst = 0, unit, defaultCost } = rate;
+  const amount = unit === undefined ? formatCount(limit) : `${formatCount(limit)} ${unit}`;
+  const cost = defaultCost === undefined ? '' : `, default cost ${formatCount(defaultCost)}`;
+  return `rate ${amount} per ${formatExactDuration(periodMs)} (burst ${formatCount(burst)}${cost})`;
+}
+
+function describeTopicLimits({ concurrency, rate, rateFrom }: TopicSettingsBody): string {
+  const own = listRates<TopicRateBody>(rate).map(describeRate).join(', ') || describeRate(null);
+  const rates = rateFrom === undefined ? own : `shares the rates of “${rateFrom}”`;
+  return `${describeConcurrency(concurrency)}, ${rates}`;
 }
 
 export const describeLimits = ({ concurrency, rate }: LimitPair): string =>
@@ -43,7 +57,7 @@ function descriptionsByLabel(settings: TopicSettingsBody): Map<string, string> {
     ([key, own]) => [`Key “${key}”`, describeLimits(own)] as const,
   );
   return new Map([
-    ['Topic', describeLimits(settings)],
+    ['Topic', describeTopicLimits(settings)],
     [
       'Per key',
       `${describeLimits(keys)}${describeHold(keys)}${keys.byPriority ? ', by priority' : ''}`,
@@ -63,12 +77,48 @@ export function limitChanges(before: TopicSettingsBody, after: TopicSettingsBody
     .filter((each) => each.before !== each.after);
 }
 
-export function Limits(settings: TopicSettingsBody) {
+function RateUsage({ owner, pausedUntil, rates }: RateUsageBody) {
+  return (
+    <>
+      {owner !== undefined && (
+        <>
+          <dt>Rate owner</dt>
+          <dd>
+            <a href={topicHref(owner)}>
+              <bdi>{owner}</bdi>
+            </a>
+          </dd>
+        </>
+      )}
+      {rates.map(({ unit = 'deliveries', limit, periodMs, used }) => (
+        <>
+          <dt>Last {formatExactDuration(periodMs)}</dt>
+          <dd class="progress-bar rate-usage">
+            <progress aria-label={`Used ${unit}`} max={limit} value={used} />
+            <span>
+              {formatCount(used)} of {formatCount(limit)} {unit}
+            </span>
+          </dd>
+        </>
+      ))}
+      {pausedUntil !== undefined && (
+        <>
+          <dt>Paused</dt>
+          <dd>by a handler until {formatDateTime(pausedUntil)}</dd>
+        </>
+      )}
+    </>
+  );
+}
+
+export function Limits(props: { settings: TopicSettingsBody; usage: RateUsageBody | undefined }) {
+  const { settings, usage } = props;
   return (
     <section class="card" aria-labelledby="limits">
       <h2 id="limits">Limits</h2>
       <div class="scrolls" role="group" aria-label="Limit list" tabIndex={0}>
         <dl class="pairs">
+          {usage && <RateUsage {...usage} />}
           {[...descriptionsByLabel(settings)].map(([owner, description]) => (
             <>
               <dt>

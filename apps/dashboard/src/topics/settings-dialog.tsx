@@ -340,6 +340,7 @@ function SettingField({ setting, value }: { setting: TopicSetting; value: Value 
     case 'count':
       return <NumberField {...field} min={setting.bounds[0]} />;
     case 'rate':
+    case 'rates':
     case 'exceptions':
       // `LimitFields` renders these settings.
       return null;

@@ -103,7 +103,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
           )}
           <div class="columns rules">
             <Subscriptions topic={topic} {...topic.subscriptions} />
-            <Limits {...topic.settings} />
+            <Limits settings={topic.settings} usage={topic.rateUsage} />
             <Features {...topic.settings} />
           </div>
         </>

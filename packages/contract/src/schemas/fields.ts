@@ -238,7 +238,7 @@ export function describeIssue({ path, message }: Issue, subject: string): string
 }
 
 /** Replaces the generic error of a union with the error of the option that found a problem inside the value. */
-function innermostIssue(issue: z.core.$ZodIssue | undefined): Issue | undefined {
+export function innermostIssue(issue: z.core.$ZodIssue | undefined): Issue | undefined {
   if (issue?.code !== 'invalid_union') return issue;
   const inner = innermostIssue(
     issue.errors.flat().find(({ code, path }) => path.length > 0 || code === 'unrecognized_keys'),

@@ -34,7 +34,15 @@ const isSet = (limit: unknown): boolean => limit !== undefined && limit !== null
 
 /**
  * Returns the default burst size, which is the number of deliveries that the rate allows in 100 ms, or in one
- * period if that is shorter. This spreads deliveries evenly without needing a very fast timer.
+ * period if that is shorter. This spreads deliveries evenly without needing a very fast timer. With a unit, it is a
+ * tenth of the limit.
  */
-export const defaultBurst = ({ limit, periodMs }: { limit: number; periodMs: number }): number =>
-  Math.min(Math.ceil((limit * 100) / periodMs), limit, BURST_MAX);
+export function defaultBurst(rate: {
+  readonly limit: number;
+  readonly periodMs: number;
+  readonly unit?: string | undefined;
+}): number {
+  const { limit, periodMs, unit } = rate;
+  if (unit !== undefined) return Math.ceil(limit / 10);
+  return Math.min(Math.ceil((limit * 100) / periodMs), limit, BURST_MAX);
+}

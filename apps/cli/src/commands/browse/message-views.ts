@@ -1,7 +1,7 @@
 // Renders stored messages with their results, progress and failure reasons.
 import type { StateFilter, StoredMessage } from '@rrmq/client';
 import { RESULT_BYTES_MAX } from '@rrmq/contract';
-import { CONFLICT_STEP_PREFIX } from '@rrmq/contract/internal';
+import { CONFLICT_STEP_PREFIX, costText } from '@rrmq/contract/internal';
 import { valueCell } from '../../job-values.ts';
 import { cellOf, recordOf, textOf, withExactValues } from '../../message-content.ts';
 import type { Facts, Output } from '../../output.ts';
@@ -248,7 +248,7 @@ function factsOf(message: StoredMessage, output: Output): Facts {
     ['dedup id', message.dedupId],
     ['dedup until', message.dedupUntil],
     ['content type', message.contentType],
-    ...retryFacts(message),
+    ...overrideFacts(message),
     ...Object.entries(attributes)
       .filter(([name]) => name !== 'name' || !output.isTable)
       .map(([name, value]) => [`attribute ${name}`, value] as const),
@@ -301,9 +301,9 @@ function jobFacts(message: StoredMessage): Facts {
   ];
 }
 
-/** Returns display rows for the retry settings that a message overrides. */
-export function retryFacts(
-  message: Pick<StoredMessage, 'maxFailures' | 'maxCrashes' | 'backoff'>,
+/** Returns display rows for the retry settings and the cost that a message overrides. */
+export function overrideFacts(
+  message: Pick<StoredMessage, 'maxFailures' | 'maxCrashes' | 'backoff' | 'cost'>,
 ): Facts {
   const { maxFailures, backoff: { initialMs, maxMs, jitter } = {} } = message;
   return [
@@ -312,5 +312,6 @@ export function retryFacts(
     ['backoff', initialMs === undefined ? undefined : formatDuration(initialMs)],
     ['backoff max', maxMs === undefined ? undefined : formatDuration(maxMs)],
     ['jitter', jitter?.toString()],
+    ['cost', message.cost && costText(message.cost)],
   ];
 }

@@ -2,12 +2,14 @@
 import { isUtf8 } from 'node:buffer';
 import type { NewSchedule } from '@rrmq/client';
 import {
-  type RateBody,
   TOPIC_SETTINGS,
+  type TopicRateBody,
   buildSettings,
   defaultBurst,
   fieldAt,
   inheritBackoffCap,
+  isPlainRate,
+  listRates,
 } from '@rrmq/contract/internal';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import { propertyOf, resourceSchemas, variantOf } from './file-schema.ts';
@@ -35,7 +37,7 @@ const DEFAULTS: Readonly<Record<Kind, Fields>> = {
     catchUp: true,
     overlap: 'allow',
     managed: true,
-    message: { priority: 4, attributes: {}, typedAttributes: {}, backoff: {} },
+    message: { priority: 4, attributes: {}, typedAttributes: {}, backoff: {}, cost: {} },
   },
 };
 
@@ -44,12 +46,14 @@ export const byCodeUnit = (a: string, b: string): number => Number(a > b) - Numb
 
 /** Keeps the fields that the schema lists, in the schema's order, and omits those that have their default values. */
 function reduce(value: unknown, given: JsonSchema, defaults: unknown): unknown {
+  const items = variantOf(given, 'array')?.items;
+  if (items && Array.isArray(value)) return value.map((each) => reduce(each, items, undefined));
   const schema = variantOf(given, 'object');
   if (schema === undefined || !isFields(value)) return value;
   const { properties } = schema;
   const names = properties ? Object.keys(properties) : Object.keys(value).toSorted(byCodeUnit);
   const presets = new Map(Object.entries(defaults ?? {}));
-  if (properties?.['burst']) presets.set('burst', defaultBurst(value as RateBody));
+  if (properties?.['burst']) presets.set('burst', defaultBurst(value as TopicRateBody));
   const entries = names.flatMap((name) => {
     const preset: unknown = presets.get(name);
     const field = reduce(value[name], propertyOf(schema, name) ?? {}, preset);
@@ -66,7 +70,10 @@ const reduced = (kind: Kind, value: object): Fields =>
 
 /** Converts a topic's settings. A long initial backoff lifts the default cap, so its cap is always spelled out. */
 export function topicFields(settings: object): Fields {
-  const fields = reduced('topic', settings);
+  const rates = listRates(fieldAt(settings, 'rate') as TopicRateBody | TopicRateBody[] | null);
+  // The cluster reports one rate without a unit as an object, and all other forms as an array.
+  const rate = rates.length === 0 || isPlainRate(rates) ? rates[0] : rates;
+  const fields = reduced('topic', { ...settings, rate });
   const initialMs = fieldAt(settings, 'backoff.initialMs');
   const usualCap = TOPIC_SETTINGS['backoff.maxMs'].default;
   if (typeof initialMs !== 'number' || initialMs < usualCap) return fields;

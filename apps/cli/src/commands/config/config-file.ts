@@ -119,7 +119,8 @@ export class ConfigFile {
     const { data, error } = schema.safeParse(value);
     // A value can fail several checks that have the same message.
     const texts = new Set<string>();
-    for (const { path, message } of error?.issues ?? []) {
+    for (const issue of error?.issues ?? []) {
+      const { path, message } = innermostIssue(issue) ?? issue;
       const text = message.startsWith('the ')
         ? asSentence(message)
         : `${path.join('.') || subject} ${message}.`;

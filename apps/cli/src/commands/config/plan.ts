@@ -99,35 +99,94 @@ export function ordered(changes: readonly Change[], current: Resources): Change[
   const oldAndNew = [...ofKind(current, 'subscription'), ...select('subscription', 'create')];
   const canCoexist = oldAndNew.every((each) => graph.add(each) === undefined);
   const unsubscribes = select('subscription', 'delete');
+  const creations = select('topic', 'create');
+  const deletions = select('topic', 'delete');
+  const updates = planUpdates(select('topic', 'update'), creations, deletions);
   return [
-    ...topicCreations(select('topic', 'create')),
+    ...updates.first,
+    ...topicCreations(creations),
     ...(canCoexist ? [] : unsubscribes),
     ...select('subscription', 'create', 'update'),
-    ...select('topic', 'update'),
+    ...updates.main,
     ...(canCoexist ? unsubscribes : []),
     // A renamed schedule must not run under both names.
     ...select('schedule', 'delete'),
     ...select('schedule', 'create', 'update'),
-    ...select('topic', 'delete'),
+    ...deletions.filter(({ before }) => getRateOwner(before?.fields) !== undefined),
+    ...updates.last,
+    ...deletions.filter(({ before }) => getRateOwner(before?.fields) === undefined),
   ];
 }
 
-/** Puts each new topic after the topics that get its dead letters. In a cycle, one topic gets those in a second step. */
+const getRateOwner = (fields: Fields | undefined): string | undefined =>
+  fields?.['rateFrom'] as string | undefined;
+
+const hasRate = (fields: Fields | undefined): boolean => fields?.['rate'] !== undefined;
+
+/**
+ * Orders the updates of topics so that an owner has its rates for as long as another topic shares them. An owner gets
+ * its rates in a step of its own before a sharing topic is created, and loses them after one is deleted.
+ */
+function planUpdates(
+  updates: readonly Change[],
+  creations: readonly Change[],
+  deletions: readonly Change[],
+): Record<'first' | 'main' | 'last', Change[]> {
+  const ofCreated = new Set(creations.map(({ after }) => getRateOwner(after)));
+  const ofDeleted = new Set(deletions.map(({ before }) => getRateOwner(before?.fields)));
+  const first: Change[] = [];
+  const main: Change[] = [];
+  const last: Change[] = [];
+  for (const update of updates) {
+    const { name, before, after } = update;
+    if (ofCreated.has(name) && !hasRate(before?.fields)) {
+      const [gain, rest] = splitUpdate(update, { ...before?.fields, rateFrom: null, rate: after?.['rate'] });
+      first.push(...gain);
+      main.push(...rest);
+    } else if (ofDeleted.has(name) && !hasRate(after)) {
+      const [rest, loss] = splitUpdate(update, { ...after, rateFrom: null, rate: before?.fields['rate'] });
+      main.push(...rest);
+      last.push(...loss);
+    } else main.push(update);
+  }
+  const rank = ({ before, after }: Change): number =>
+    Number(hasRate(before?.fields)) - Number(hasRate(after));
+  return { first, main: main.toSorted((a, b) => rank(a) - rank(b)), last };
+}
+
+/** Splits an update into the steps to and from intermediate settings. A step that changes nothing is left out. */
+function splitUpdate(update: Change, settings: Fields): [Change[], Change[]] {
+  const { before, after } = update;
+  const fields = topicFields(settings);
+  if (isSame(fields, after)) return [[update], []];
+  if (before === undefined || isSame(fields, before.fields)) return [[], [update]];
+  return [[{ ...update, after: fields }], [{ ...update, before: { ...before, fields } }]];
+}
+
+/**
+ * Puts each new topic after the owner of its rates and the topics that get its dead letters. In a cycle, one topic gets
+ * its dead-letter topics in a second step.
+ */
 function topicCreations(creations: readonly Change[]): Change[] {
   const pending = new Map(creations.map((each) => [labelOf(each), each]));
   const listTargets = (change: Change): Change[] =>
     referencesOf({ ...change, fields: change.after ?? {} }).flatMap(
       ([, topic]) => pending.get(topicLabel(topic)) ?? [],
     );
+  const awaitsOwner = ({ after }: Change): boolean => {
+    const owner = getRateOwner(after);
+    return owner !== undefined && pending.has(topicLabel(owner));
+  };
   const steps: Change[] = [];
   const secondSteps: Change[] = [];
   const visited = new Set<Change>();
-  for (const first of pending.values()) {
+  for (const first of creations.toSorted((a, b) => Number(awaitsOwner(a)) - Number(awaitsOwner(b)))) {
+    if (visited.has(first)) continue;
     const stack = [first];
     for (let top = stack.pop(); top !== undefined; top = stack.pop()) {
       visited.add(top);
       const targets = listTargets(top);
-      const next = targets.find((each) => !visited.has(each));
+      const next = targets.find((each) => !visited.has(each) && !awaitsOwner(each));
       if (next !== undefined) {
         stack.push(top, next);
         continue;

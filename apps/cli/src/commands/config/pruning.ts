@@ -34,7 +34,7 @@ export function planPruning(wanted: Resources, current: Resources): Pruning {
     // A subscription that the token cannot see is in none of the files that it applies.
     ...others.filter(({ hasHiddenSubscriptions }) => hasHiddenSubscriptions).map(labelOf),
   ]);
-  // A topic that stays keeps its settings, so it still needs the topics that get its dead letters.
+  // A topic that stays keeps its settings, so it still needs the owner of its rates and the topics that get its dead letters.
   for (const label of needed) {
     const topic = wanted.has(label) ? undefined : current.get(label);
     for (const target of topic ? listNeededTopics(topic) : []) needed.add(target);

@@ -1,6 +1,6 @@
 import type { MessageFields, NewMessage } from '@rrmq/client';
 import { FAILURES_MAX, PRIORITY_MAX } from '@rrmq/contract';
-import { buildFields, fieldAt } from '@rrmq/contract/internal';
+import { buildFields, fieldAt, readCost } from '@rrmq/contract/internal';
 import { InvalidArgumentError, Option } from 'commander';
 import type { RrmqCommand } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
@@ -46,6 +46,7 @@ export function addFieldOptions(command: RrmqCommand, group: 'shared' | 'publish
   for (const { path, flag, help, choices, contexts } of messageFlags) {
     if (contexts.includes('schedule') !== (group === 'shared')) continue;
     if (path === 'attributes') command.repeatable(flag, help, collectAttributes);
+    else if (path === 'cost') command.repeatable(flag, help, collectCost);
     else if (choices !== undefined) command.choice(flag, help, choices);
     else command.option(flag, help, PARSERS[path] ?? String);
   }
@@ -72,6 +73,20 @@ export function collectAttributes(
       `"${name}" is already set to "${before[name]}". Pass each name only once.`,
     );
   return { ...before, [name]: value };
+}
+
+/** Parses one `--cost` option and merges it with the cost collected so far. */
+function collectCost(
+  text: string,
+  before: Readonly<Record<string, number>> = {},
+): Record<string, number> {
+  const cost = readCost(text);
+  if (cost === undefined)
+    throw new InvalidArgumentError('It must be a unit and a whole number, such as tokens=5000.');
+  const repeated = Object.keys(cost).find((unit) => Object.hasOwn(before, unit));
+  if (repeated !== undefined)
+    throw new InvalidArgumentError(`"${repeated}" is already set. Pass each unit only once.`);
+  return { ...before, ...cost };
 }
 
 /** Parses `name=value`. The value may be empty or contain further equals signs. */

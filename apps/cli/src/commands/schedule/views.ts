@@ -3,7 +3,7 @@ import { cellOf, recordOf } from '../../message-content.ts';
 import type { Facts, Output } from '../../output.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { formatAge, formatDuration } from '../../units.ts';
-import { retryFacts, typedAttributeFacts } from '../browse/message-views.ts';
+import { overrideFacts, typedAttributeFacts } from '../browse/message-views.ts';
 
 type Run = ScheduleInfo['runs'][number];
 
@@ -122,7 +122,7 @@ function messageFacts(message: ScheduleInfo['message']): Facts {
     ['priority', String(message.priority)],
     ['delay', delayMs === undefined ? undefined : formatDuration(delayMs)],
     ['ttl', ttlMs === undefined ? undefined : formatDuration(ttlMs)],
-    ...retryFacts(message),
+    ...overrideFacts(message),
     ...Object.entries(attributes).map(([name, value]) => [`attribute ${name}`, value] as const),
     ...typedAttributeFacts(message),
   ];

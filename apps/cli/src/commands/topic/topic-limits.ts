@@ -1,18 +1,25 @@
 import type { TopicInfo, TopicPatch } from '@rrmq/client';
-import { KEY_BYTES_MAX, RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX } from '@rrmq/contract';
-import { TOPIC_SETTINGS } from '@rrmq/contract/internal';
+import { KEY_BYTES_MAX, RATES_MAX, RATE_LIMIT_MAX, RATE_PERIOD_MS_MAX } from '@rrmq/contract';
+import {
+  TOPIC_SETTINGS,
+  type TopicRateBody,
+  isPlainRate,
+  listRates,
+  readTopicRate,
+} from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { defined, isEmpty } from '../../command.ts';
 import { usageFailure } from '../../failure.ts';
 import { formatDuration, parseRate } from '../../units.ts';
 
 type Settings = TopicInfo['settings'];
-type Rate = NonNullable<Settings['rate']>;
+type Rate = NonNullable<Settings['keys']['rate']>;
 type Given<Value> = Value | 'none' | 'default';
 
 /** Command-line options for rate limits and per-key limits, which depend on each other. */
 export interface LimitOptions {
-  readonly rate?: Given<Omit<Rate, 'burst'>>;
+  readonly rate?: Given<readonly TopicRateBody[]>;
+  readonly rateFrom?: string;
   readonly burst?: Given<number>;
   readonly keyConcurrency?: Given<number>;
   readonly keyRate?: Given<Omit<Rate, 'burst'>>;
@@ -34,8 +41,9 @@ export function parseKey(key: string): string {
   throw new InvalidArgumentError(`It must be 1 to ${KEY_BYTES_MAX} bytes long.`);
 }
 
-export function parseRateLimit(text: string): Omit<Rate, 'burst'> {
-  const rate = parseRate(text);
+export const parseRateLimit = (text: string): Omit<Rate, 'burst'> => checkBounds(parseRate(text));
+
+function checkBounds(rate: Omit<Rate, 'burst'>): Omit<Rate, 'burst'> {
   const isWithin = rate.limit <= RATE_LIMIT_MAX && rate.periodMs <= RATE_PERIOD_MS_MAX;
   if (rate.limit >= 1 && isWithin) return rate;
   const longest = formatDuration(RATE_PERIOD_MS_MAX);
@@ -44,17 +52,61 @@ export function parseRateLimit(text: string): Omit<Rate, 'burst'> {
   );
 }
 
+/** Parses one `--rate` option and appends it to the rates collected so far. The node checks the rates with a unit. */
+export function collectRates(text: string, before?: LimitOptions['rate']): LimitOptions['rate'] {
+  const isKeyword = text === 'none' || text === 'default';
+  if (typeof before === 'string' || (isKeyword && before !== undefined))
+    throw new InvalidArgumentError('"none" and "default" cannot be combined with another --rate.');
+  if (isKeyword) return text;
+  const rate = readTopicRate(text);
+  if (rate === undefined) {
+    throw new InvalidArgumentError(
+      'It must be a rate such as 100/min, 10/15m, "500 calls/min" or "400000 tokens/min, default cost 2000".',
+    );
+  }
+  if (rate.unit === undefined) checkBounds(rate);
+  if (before?.length === RATES_MAX)
+    throw new InvalidArgumentError(`A topic can have at most ${RATES_MAX} rates.`);
+  return [...(before ?? []), rate];
+}
+
 /**
  * Converts the limit options to a settings patch. `before` holds the current settings, and is omitted for a new topic.
  * @throws {Failure} if the options conflict, or if a burst size is set without a rate.
  */
 export function buildLimitPatch(options: LimitOptions, before?: Settings): TopicPatch {
-  const { rate, burst } = options;
   const keys = buildKeysPatch(options, before?.keys);
   return defined({
-    rate: buildRatePatch({ rate, burst }, before?.rate, '--'),
+    rate: buildTopicRatePatch(options, before),
     keys: isEmpty(keys) ? undefined : keys,
   });
+}
+
+/** Builds the patch for `rate`. The `--rate` options replace all rates of the topic. */
+function buildTopicRatePatch({ rate, burst, rateFrom = 'none' }: LimitOptions, before?: Settings) {
+  if (typeof rate === 'object' && rateFrom !== 'none') {
+    throw usageFailure(
+      '--rate cannot be combined with --rate-from.',
+      'Set the rates on the topic that owns them.',
+    );
+  }
+  if (typeof rate === 'string') return buildRatePatch({ rate, burst }, undefined, '--');
+  const earlier = listRates<TopicRateBody>(before?.rate);
+  const rates = rate ?? earlier;
+  if (rates.length === 0 || isPlainRate(rates)) {
+    const plain = isPlainRate(earlier) ? earlier[0] : undefined;
+    return buildRatePatch({ rate: rate?.[0], burst }, plain, '--');
+  }
+  if (burst === undefined) return rate;
+  if (rates.length > 1) {
+    throw usageFailure(
+      '--burst cannot be used with several rates.',
+      'Add the burst to its rate, as in --rate "500 calls/min, burst 20".',
+    );
+  }
+  return rates.map(({ burst: _replaced, ...each }) =>
+    typeof burst === 'number' ? { ...each, burst } : each,
+  );
 }
 
 function buildKeysPatch(options: LimitOptions, before: Settings['keys'] | undefined) {
@@ -129,8 +181,8 @@ function checkExceptions(options: LimitOptions, before: Settings['keys'] | undef
  * passed, any custom burst size is kept.
  */
 function buildRatePatch(
-  { rate, burst }: { rate: LimitOptions['rate']; burst: LimitOptions['burst'] },
-  before: Rate | null | undefined,
+  { rate, burst }: { rate: LimitOptions['keyRate']; burst: LimitOptions['burst'] },
+  before: object | null | undefined,
   flagPrefix: '--' | '--key-',
 ) {
   const isRemoved = typeof rate === 'string';

@@ -1,14 +1,16 @@
 // Derives the options and the output of `rrmq topic` from the contract's table of topic settings.
 import type { TopicInfo, TopicPatch } from '@rrmq/client';
-import { BURST_MAX } from '@rrmq/contract';
+import { BURST_MAX, COST_MAX } from '@rrmq/contract';
 import {
-  type RateBody,
   type SettingPath,
   TOPIC_SETTINGS,
+  type TopicRateBody,
   type TopicSetting,
   buildSettings,
   fieldAt,
+  listRates,
   readDuration,
+  topicRateText,
   topicSettings,
 } from '@rrmq/contract/internal';
 import { InvalidArgumentError, Option } from 'commander';
@@ -26,7 +28,7 @@ import {
   parseMaxFailures,
 } from '../../units.ts';
 import { collectAttributes } from '../publish/one-message.ts';
-import { type LimitOptions, collectKeys, parseRateLimit } from './topic-limits.ts';
+import { type LimitOptions, collectKeys, collectRates, parseRateLimit } from './topic-limits.ts';
 
 type Settings = TopicInfo['settings'];
 type Parser = (text: string) => unknown;
@@ -95,11 +97,9 @@ function addOption(command: RrmqCommand, setting: TopicSetting): RrmqCommand {
     case 'fraction':
       return addNumber('fraction', parseJitter);
     case 'rate':
-      return addNumber('n/duration', parseRateLimit).option(
-        `${flag.replace('rate', 'burst')} <n>`,
-        `Number of back-to-back deliveries that ${flag} allows. A value above the default can exceed the rate (default: the number that the rate allows in 100ms, rounded up, at most the limit)`,
-        orKeyword(parseInteger(1, BURST_MAX)),
-      );
+      return addBurstOption(addNumber('n/duration', parseRateLimit), flag, BURST_MAX);
+    case 'rates':
+      return addBurstOption(command.repeatable(`${flag} <rate>`, help, collectRates), flag, COST_MAX);
     case 'choice':
       return command.choice(`${flag} <what>`, help, Object.keys(setting.choices));
     case 'switch':
@@ -112,6 +112,13 @@ function addOption(command: RrmqCommand, setting: TopicSetting): RrmqCommand {
       return command.repeatable(`${flag} <name=value>`, help, collectAttributes);
   }
 }
+
+const addBurstOption = (command: RrmqCommand, rateFlag: string, max: number): RrmqCommand =>
+  command.option(
+    `${rateFlag.replace('rate', 'burst')} <n>`,
+    `Number of back-to-back deliveries that ${rateFlag} allows. A value above the default can exceed the rate (default: the number that the rate allows in 100ms, rounded up, at most the limit)`,
+    orKeyword(parseInteger(1, max)),
+  );
 
 function describeDefault({ kind, default: value }: TopicSetting): string {
   if (typeof value === 'object') return '';
@@ -126,10 +133,11 @@ function describeDefault({ kind, default: value }: TopicSetting): string {
  */
 export function buildPatch(options: SettingOptions, before?: Settings): TopicPatch {
   const patch: TopicPatch = buildSettings(({ path, kind, flag, default: preset }) => {
-    if (flag === null || kind === 'rate' || path.startsWith('keys.')) return undefined;
+    if (flag === null || kind === 'rates' || path.startsWith('keys.')) return undefined;
     const given = fieldAt(options, new Option(flag).attributeName());
     if (kind === 'switch') return given && (given === 'on' || null);
     if (isThreshold(path) && given === 'default') return preset;
+    if (kind === 'topic') return given === 'none' ? null : given;
     return kind !== 'choice' && isKeyword(given) ? null : given;
   });
   return defined({
@@ -188,8 +196,9 @@ function formatValue(kind: TopicSetting['kind'], value: unknown): string | undef
     if (kind === 'duration') return formatDuration(value);
     return kind === 'size' ? formatBytes(value) : String(value);
   }
-  const { limit, periodMs, burst } = value as RateBody;
-  return `${limit}/${formatDuration(periodMs)}, burst ${burst}`;
+  return listRates(value as TopicRateBody | TopicRateBody[])
+    .map(topicRateText)
+    .join('; ');
 }
 
 /** Returns the display rows of one setting. A row has no text if the node omitted the setting. */
@@ -219,7 +228,7 @@ const BASIC = topicSettings.filter(({ feature }) => feature === 'base');
 const OPTIONAL = topicSettings.filter((each) => !BASIC.includes(each));
 
 const isLimit = ({ path, feature }: TopicSetting): boolean =>
-  feature === 'deliveryLimits' || path === 'onCopied';
+  feature === 'deliveryLimits' || feature === 'sharedRates' || path === 'onCopied';
 
 const describeCustom = (list: readonly TopicSetting[], settings: Settings): Facts =>
   list

@@ -8,7 +8,7 @@ import type { Facts, Output } from '../../output.ts';
 import type { Session } from '../../session.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
 import { warn } from '../../terminal/text.ts';
-import { formatAge, formatBytes, formatCount } from '../../units.ts';
+import { formatAge, formatBytes, formatCount, formatDuration } from '../../units.ts';
 import { type DestroyOptions, addPurge, confirm } from '../bulk/purge.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from '../monitor/diagnosis.ts';
 import { fetchSummary, problemsText, tryProblems } from '../monitor/problems.ts';
@@ -173,6 +173,18 @@ async function checkCopyTarget({ io, client, call }: Session, info: TopicInfo): 
   });
 }
 
+function rateUsageFacts({ rateUsage }: TopicInfo): Facts {
+  const usage = rateUsage?.rates.map(
+    ({ used, limit, unit = 'deliveries', periodMs }) =>
+      `${used} of ${limit} ${unit} in the last ${formatDuration(periodMs)}`,
+  );
+  const pausedUntil = rateUsage?.pausedUntil;
+  return [
+    ['rate usage', usage?.join('; ')],
+    ['rate paused', pausedUntil && `by a handler until ${pausedUntil}`],
+  ];
+}
+
 function countFacts(info: TopicInfo, output: Output): Facts {
   const { stats, settings, paused, createdAt, purge, redrive } = info;
   const { heldBack = 0, waitingMessages: waiting = 0, completed = 0, completedBytes = 0 } = stats;
@@ -211,6 +223,7 @@ function countFacts(info: TopicInfo, output: Output): Facts {
     ['waiting', waiting > 0 ? `${waiting} ${awaited}` : undefined],
     ['completed', settings.retention && `${completed} (${formatBytes(completedBytes)})`],
     ['held back', heldBack > 0 && isLimited ? `${heldBack} ${held}` : undefined],
+    ...rateUsageFacts(info),
     ['bytes', `${formatBytes(stats.bytes)}, dead letters ${formatBytes(stats.deadBytes)}`],
     ['flow data', stats.flowBytes === undefined ? undefined : formatBytes(stats.flowBytes)],
     ['oldest', oldest === null ? 'none' : formatAge(Date.now() - Date.parse(oldest))],
@@ -252,7 +265,9 @@ Examples:
   $ rrmq topic create exports --dead-retention 14d --max-crashes 2
   $ rrmq topic create payments --dead-letter-to failed --tag team=shop
   $ rrmq topic create ticks --ttl 1h --on-expiry discard --overflow drop-oldest
-  $ rrmq topic create emails --concurrency 20 --rate 100/1m --key-rate 5/1m`)
+  $ rrmq topic create emails --concurrency 20 --rate 100/1m --key-rate 5/1m
+  $ rrmq topic create model --rate "400000 tokens/min, default cost 2000"
+  $ rrmq topic create summaries --rate-from model`)
     .runConnected(async ({ client, output, call }, names: string[], options: CreateOptions) => {
       const { ifNotExists = false, dryRun = false } = options;
       const limits: object = buildLimitPatch(options);
