@@ -1,8 +1,8 @@
 // Renders the contract's tables of topic settings and message options.
-import { rateSchema } from '../../packages/contract/src/calls/topic-body.ts';
 import { MESSAGE_OPTIONS } from '../../packages/contract/src/messages/message-options.ts';
 import { fieldDescriptions } from '../../packages/contract/src/schemas/fields.ts';
 import * as api from '../../packages/contract/src/schemas/limits.ts';
+import { topicRateFields } from '../../packages/contract/src/topics/rate-schemas.ts';
 import {
   TOPIC_SETTINGS,
   type TopicSetting,
@@ -24,7 +24,8 @@ function describeValues(setting: TopicSetting): string {
     switch: '`true`, `false`',
     fraction: '0 to 1',
     topic: 'A topic name',
-    rate: 'A [rate](#rates)',
+    rate: 'A [rate](#rates) without a unit',
+    rates: `1 to ${api.RATES_MAX} [rates](#rates)`,
     exceptions: 'An object',
     tags: 'An object',
   }[setting.kind];
@@ -38,7 +39,7 @@ function describeDefault({ kind, default: value }: TopicSetting): string {
 
 /** Checks whether the CLI takes a setting's value as it is. The other options have a syntax that their help explains. */
 export const hasPlainOption = ({ flag, kind }: TopicSetting): boolean =>
-  flag !== null && !['rate', 'exceptions', 'tags'].includes(kind);
+  flag !== null && !['rate', 'rates', 'exceptions', 'tags'].includes(kind);
 
 const describeSetting = (path: keyof typeof TOPIC_SETTINGS): string =>
   describeValues({ ...TOPIC_SETTINGS[path], path });
@@ -56,6 +57,7 @@ const OPTION_VALUES: Record<keyof typeof MESSAGE_OPTIONS, string> = {
   maxFailures: describeSetting('maxFailures'),
   maxCrashes: describeSetting('maxCrashes'),
   backoff: Object.keys(MESSAGE_OPTIONS.backoff.fields).map(code).join(', '),
+  cost: `Up to ${api.RATES_MAX} units, each from 0 to ${count(api.COST_MAX)}`,
   dedupUntil: MESSAGE_OPTIONS.dedupUntil.schema.options.map(code).join(', '),
   onDuplicate: MESSAGE_OPTIONS.onDuplicate.schema.options.map(code).join(', '),
 };
@@ -70,7 +72,7 @@ function renderOption(name: keyof typeof MESSAGE_OPTIONS): string[] {
   return [code(name), OPTION_VALUES[name], refused.join(', ')];
 }
 
-const rateFields = fieldDescriptions.get(rateSchema) ?? {};
+const rateFields = fieldDescriptions.get(topicRateFields) ?? {};
 
 export const settingSections = {
   'topic-settings': [
@@ -89,9 +91,11 @@ export const settingSections = {
     table(
       ['Field', 'Values', 'Description'],
       Object.entries({
-        limit: `1 to ${count(api.RATE_LIMIT_MAX)}`,
+        limit: `1 to ${count(api.COST_MAX)}`,
         periodMs: `1 ms to ${duration(api.RATE_PERIOD_MS_MAX)}`,
-        burst: `1 to ${count(api.BURST_MAX)}`,
+        burst: `1 to ${count(api.BURST_MAX)}, or to \`limit\` with a unit`,
+        unit: `Up to ${api.UNIT_LENGTH_MAX} of \`a-z\`, \`0-9\`, \`-\` and \`_\``,
+        defaultCost: '0 to `limit`',
       }).map(([name, values]) => [code(name), values, rateFields[name] ?? '']),
     ),
   ],

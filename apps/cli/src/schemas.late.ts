@@ -3,6 +3,7 @@ export { BackupDecoder, v1Endpoints } from '@rrmq/contract';
 export {
   describeIssue,
   findIssue,
+  innermostIssue,
   publishFlowBodySchema,
   scheduleNameSchema,
   settleBodySchema,

@@ -960,7 +960,7 @@ describe('backlog-growing', () => {
     [{ keys: { concurrency: 3 } }, '2 ready jobs and 1 job in flight'],
     [{ keys: { concurrency: 3 }, concurrency: 1 }, 'limit of 1 job in flight'],
     [{ keys: { concurrency: 3 }, rate }, "topic's rate limit of 1/1h"],
-    [{ keys: { concurrency: 3, rate } }, 'Key "acme" is at its rate limit'],
+    [{ keys: { concurrency: 3, rate } }, 'Key "acme" has a rate limit of 1/1h'],
     [{}, 'Key "acme" runs only 1 job at a time'],
   ])('names what holds the job with %j', async (settings, text) => {
     await using t = await JobCalls.start({ leaseMs: HOUR_MS, ...settings });

@@ -87,7 +87,11 @@ describe('the rates of a topic', () => {
       await t.send('PATCH', 'topics/mails?dryRun=true', { rateFrom: 'orders' }),
       await t.send('POST', 'topics/orders/messages', { body: 1, cost }),
       await t.send('POST', 'topics/orders/settle', { costs: [{ token, cost }] }),
-      await t.send('POST', 'topics/orders/release', { tokens: [token], delayMs: 9, scope: 'topic' }),
+      await t.send('POST', 'topics/orders/release', {
+        tokens: [token],
+        delayMs: 9,
+        scope: 'topic',
+      }),
     ];
     expect(responses.map(({ code }) => code)).toEqual(Array(5).fill('member-outdated'));
   });
@@ -229,7 +233,8 @@ describe('the cost of a job', () => {
     ],
     [
       'a child',
-      async (t) => t.record(await t.lease(), [{ ...CALL, message: { topic: 'mails', ...message } }]),
+      async (t) =>
+        t.record(await t.lease(), [{ ...CALL, message: { topic: 'mails', ...message } }]),
     ],
     [
       'a flow',

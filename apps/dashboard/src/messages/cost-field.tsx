@@ -10,7 +10,13 @@ const checkCost = (text: string): string | undefined =>
 
 export function CostField({ cost = {} }: { cost: Cost | undefined }) {
   return (
-    <CheckedField name="cost" label="Cost" placeholder="default" text={costText(cost)} check={checkCost} />
+    <CheckedField
+      name="cost"
+      label="Cost"
+      placeholder="default"
+      text={costText(cost)}
+      check={checkCost}
+    />
   );
 }
 

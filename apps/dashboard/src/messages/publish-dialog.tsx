@@ -12,6 +12,7 @@ import {
 } from '../components/forms.tsx';
 import { countIn } from '../topics/counts.ts';
 import type { Message } from './content.ts';
+import { CostField, costOf } from './cost-field.tsx';
 import { DedupFields, readDedupFields } from './dedup-fields.tsx';
 import {
   MessageFields,
@@ -21,7 +22,6 @@ import {
   encodeMessage,
 } from './message-fields.tsx';
 import { OriginalFields, useReplacement } from './republishing.tsx';
-import { CostField, costOf } from './cost-field.tsx';
 import { RetryFields, overridesOf } from './retry-fields.tsx';
 
 interface Props extends DialogProps {
@@ -88,7 +88,7 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       </MessageFields>
       <div class="fields">
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
-<CostField cost={original?.cost} />
+        <CostField cost={original?.cost} />
       </div>
       <RetryFields original={original} />
       <DedupFields />

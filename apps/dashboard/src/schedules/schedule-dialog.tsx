@@ -18,6 +18,7 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
+import { CostField, costOf } from '../messages/cost-field.tsx';
 import {
   MessageFields,
   TimingFields,
@@ -25,7 +26,6 @@ import {
   encodeContent,
   encodeMessage,
 } from '../messages/message-fields.tsx';
-import { CostField, costOf } from '../messages/cost-field.tsx';
 import { RetryFields, overridesOf } from '../messages/retry-fields.tsx';
 import { pause } from '../polling.ts';
 import { go, scheduleHref } from '../route.ts';
@@ -100,7 +100,7 @@ function ScheduledMessageFields({ message }: { message: Schedule['message'] | un
         </Field>
         <NumberField name="priority" label="Priority" placeholder="4" value={priority} />
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
-<CostField cost={message?.cost} />
+        <CostField cost={message?.cost} />
       </MessageFields>
       <RetryFields original={message} />
     </fieldset>

@@ -51,13 +51,13 @@ export function LimitFields({ settings, onEdit }: Props) {
 
 function ConcurrencyField({ prefix, value }: { prefix: string; value: number | null }) {
   return (
-      <NumberField
-        name={`${prefix}.concurrency`}
-        label={TOPIC_SETTINGS.concurrency.label}
-        min={1}
-        placeholder="no limit"
-        value={value}
-/>
+    <NumberField
+      name={`${prefix}.concurrency`}
+      label={TOPIC_SETTINGS.concurrency.label}
+      min={1}
+      placeholder="no limit"
+      value={value}
+    />
   );
 }
 

@@ -24,7 +24,9 @@ interface Props {
 const prefixOf = (row: number): string => (row === 0 ? 'topic' : `topic${row + 1}`);
 
 const checkRate = (text: string): string | undefined =>
-  readTopicRate(text) === undefined ? 'Enter a rate such as 100/min or 400000 tokens/min.' : undefined;
+  readTopicRate(text) === undefined
+    ? 'Enter a rate such as 100/min or 400000 tokens/min.'
+    : undefined;
 
 export function TopicRateFields({ settings, onEdit, children }: Props) {
   const rates = listRates<TopicRateBody>(settings.rate).map(withoutDefaultBurst);
@@ -77,8 +79,18 @@ function RateRow({ row, rate }: { row: number; rate: TopicRateBody | undefined }
         text={rate ? topicRateText(limit as TopicRateBody) : ''}
         check={checkRate}
       />
-      <NumberField name={`${prefix}.burst`} label={`Burst${suffix}`} min={1} placeholder="default" value={burst} />
-      <NumberField name={`${prefix}.defaultCost`} label={`Default cost${suffix}`} value={defaultCost} />
+      <NumberField
+        name={`${prefix}.burst`}
+        label={`Burst${suffix}`}
+        min={1}
+        placeholder="default"
+        value={burst}
+      />
+      <NumberField
+        name={`${prefix}.defaultCost`}
+        label={`Default cost${suffix}`}
+        value={defaultCost}
+      />
     </div>
   );
 }
@@ -94,6 +106,8 @@ export function readTopicRates(form: FormData, ownerBefore: string | undefined):
   });
   const rateFrom = editedTextOf(form, 'rateFrom', ownerBefore) || undefined;
   if (rateFrom !== undefined && rates.length > 0)
-    throw new RangeError('A topic that shares the rates of another topic cannot have its own. Clear one of the two.');
+    throw new RangeError(
+      'A topic that shares the rates of another topic cannot have its own. Clear one of the two.',
+    );
   return { rate: rates.length > 1 ? rates : (rates[0] ?? null), rateFrom };
 }

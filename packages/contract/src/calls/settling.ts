@@ -382,7 +382,7 @@ export const settlingEndpoints = {
     path: '/v1/topics/:topic/extend',
     summary: 'Extends leases to allow more processing time.',
     notes:
-      'Shorthand for [Settle](#settle) with only `extend`. A result has `paused: true` if receiving or the key of the message is paused, and the request has no `Idempotency-Key`. Release such a message if you have not started it.',
+      'Shorthand for [Settle](#settle) with only `extend`. A result has `paused: true` if receiving or the key of the message is paused, even by a release, and the request has no `Idempotency-Key`. Release such a message if you have not started it.',
     parameters: ['worker', 'idempotencyKey', 'prefer', 'timeoutMs'],
     body: extendBodySchema,
     examples: [

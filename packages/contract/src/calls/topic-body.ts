@@ -196,6 +196,9 @@ export const putTopicBodySchema = partialObject({
   ],
   alerts: [partialObject(alertFields), ALERTS],
   ...optionalFields,
+}).refine(({ rate, rateFrom }) => !rate || !rateFrom, {
+  path: ['rateFrom'],
+  error: 'cannot be combined with rate. Set the rates on the topic that owns them',
 });
 
 export type PutTopicBody = z.infer<typeof putTopicBodySchema>;
@@ -378,7 +381,7 @@ export const topicSchema = object({
   ],
   rateUsage: [
     rateUsageSchema.exactOptional(),
-    'How much of each limit is in use. Present if the topic has `rate` or `rateFrom`.',
+    'How much of each limit is in use. Present if the topic has `rate` or `rateFrom`, or if a handler has paused it.',
   ],
   stats: [topicStatsSchema, 'Message counts and rates.'],
 });

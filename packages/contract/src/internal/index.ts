@@ -137,7 +137,18 @@ export {
   type TopicRateBody,
   rateSchema,
 } from '../topics/rate-schemas.ts';
-export { CALLS_UNIT, UNIT_RULE, costText, isPlainRate, isUnit, listRates, readCost, readTopicRate, topicRateText, withoutDefaultBurst } from '../topics/rates.ts';
+export {
+  CALLS_UNIT,
+  UNIT_RULE,
+  costText,
+  isPlainRate,
+  isUnit,
+  listRates,
+  readCost,
+  readTopicRate,
+  topicRateText,
+  withoutDefaultBurst,
+} from '../topics/rates.ts';
 export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { countAnswered, describeAnswered, sumAnswered } from '../responses/answered-jobs.ts';

@@ -32,7 +32,7 @@ export const rateSchema = strictObject({
 
 export type RateBody = z.infer<typeof rateSchema>;
 
-const topicRateFields = strictObject({
+export const topicRateFields = strictObject({
   limit: [
     wholeNumber(1, COST_MAX),
     `Maximum cost of the jobs that start within a period. Without a unit, the maximum number of deliveries, which is at most ${RATE_LIMIT_MAX}.`,

@@ -291,7 +291,7 @@ export const TOPIC_SETTINGS = {
     flag: '--rate-from',
     help: 'Share the rates of another topic instead of having its own (default: none)',
     description:
-      'Topic whose rates this topic shares, instead of having a `rate`. That topic must have a `rate`. To set it, a client token needs the `manage` scope on both topics.',
+      'Topic whose rates this topic shares, instead of having a `rate`. That topic must have a `rate`. Setting one of the two removes the other. To set it, a client token needs the `manage` scope on both topics.',
   },
   'keys.concurrency': {
     kind: 'count',

@@ -1,7 +1,7 @@
 // Converts the options of a job between their JSON form and the form that the queue stores.
 import type { NewMessageBody } from '@rrmq/contract/internal';
 import type { NewMessage } from '@rrmq/queue';
-import type { RetryOverrides } from '@rrmq/queue/internal';
+import type { Cost, RetryOverrides } from '@rrmq/queue/internal';
 
 export const maxFailuresOf = (given: number | 'unlimited' | null): number =>
   typeof given === 'number' ? given : Infinity;
@@ -9,11 +9,13 @@ export const maxFailuresOf = (given: number | 'unlimited' | null): number =>
 export const maxFailuresBody = (maxFailures: number): number | null =>
   maxFailures === Infinity ? null : maxFailures;
 
-type JobOption = 'maxFailures' | 'maxCrashes' | 'backoff' | 'dedupUntil' | 'onDuplicate';
+type JobOption = 'maxFailures' | 'maxCrashes' | 'backoff' | 'cost' | 'dedupUntil' | 'onDuplicate';
 
 export interface ParsedMessage extends NewMessage {
   /** Remembers an explicit `onDuplicate: "drop"`, which the queue does not need but which overrides a header. */
   readonly dropsDuplicate?: true;
+  /** With `false`, the cost may exceed a limit of the topic. The queue does not store this field. */
+  readonly checkCost?: boolean;
   /** The field of the request. `withRecovery` converts it. */
   readonly recovered?: NewMessageBody['recovered'];
 }
@@ -22,11 +24,12 @@ export interface ParsedMessage extends NewMessage {
 export function groupJobOptions<Fields extends Pick<NewMessageBody, JobOption>>(
   fields: Fields,
 ): Omit<Fields, JobOption> & Pick<ParsedMessage, 'job' | 'dropsDuplicate'> {
-  const { maxFailures, maxCrashes, backoff, dedupUntil, onDuplicate, ...rest } = fields;
+  const { maxFailures, maxCrashes, backoff, cost, dedupUntil, onDuplicate, ...rest } = fields;
   const job = {
     ...backoff,
     ...(maxFailures !== undefined && { maxFailures: maxFailuresOf(maxFailures) }),
     ...(maxCrashes !== undefined && { maxCrashes }),
+    ...(cost !== undefined && Object.keys(cost).length > 0 && { cost }),
     ...(dedupUntil !== undefined && { dedupUntil }),
     ...(onDuplicate === 'replace' && { onDuplicate }),
   };
@@ -37,14 +40,15 @@ export function groupJobOptions<Fields extends Pick<NewMessageBody, JobOption>>(
   };
 }
 
-/** Returns the retry fields of a response. Serializing them omits those that the message does not override. */
-export function overridesBody(job: RetryOverrides = {}) {
-  const { maxFailures, maxCrashes, initialMs, maxMs, jitter } = job;
+/** Returns the retry fields and the cost in a response. Serializing them omits those that the message does not override. */
+export function overridesBody(job: RetryOverrides & { readonly cost?: Cost } = {}) {
+  const { maxFailures, maxCrashes, initialMs, maxMs, jitter, cost } = job;
   return {
     maxFailures: maxFailures && maxFailuresBody(maxFailures),
     maxCrashes,
     backoff:
       (initialMs ?? maxMs ?? jitter) === undefined ? undefined : { initialMs, maxMs, jitter },
+    cost,
   };
 }
 

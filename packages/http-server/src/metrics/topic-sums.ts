@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { hasDeliveryLimits } from '@rrmq/contract/internal';
 import type { QueueView, TopicStats } from '@rrmq/queue';
-import { toWallTime } from '@rrmq/queue/internal';
+import { type RateUsage, toWallTime } from '@rrmq/queue/internal';
 import { sizesOf } from '../json/topic-sizes.ts';
 import { type Sample, counter, gauge } from './exposition.ts';
 
@@ -47,6 +47,8 @@ export interface TopicSum {
   readonly deadLetterTarget?: number | undefined;
   /** 1 if the topic or its keys have a rate or concurrency limit, otherwise 0. */
   readonly limited?: number | undefined;
+  /** The topic's own rates. A topic with `rateFrom` has none, so that a sum counts each rate once. */
+  readonly rates?: RateUsage['rates'] | undefined;
   readonly copied?: number | undefined;
   readonly copiesMade?: number | undefined;
 }
@@ -148,6 +150,8 @@ export class TopicSums {
               1000,
         deadLetterTarget: Number(targets.has(topic)),
         limited: settings && Number(hasDeliveryLimits(settings)),
+        rates:
+          settings?.rateFrom === undefined ? this.#queue.rates.usage(topic, now)?.rates : undefined,
         copied: hasSubscribers
           ? subscribers.reduce((sum, each) => sum + each.copied, 0)
           : undefined,
@@ -327,13 +331,14 @@ export function topicMetrics(sums: readonly TopicSum[], now: number): string[] {
       ages,
     ),
     ...labeledMetrics(sums),
+    ...rateMetrics(sums),
     ...counterMetrics(of, by),
   ];
 }
 
 /** Returns the metrics that have no sample for the `other` label. */
 function labeledMetrics(sums: readonly TopicSum[]): string[] {
-  const known = (field: Exclude<keyof TopicSum, 'topic' | 'counts'>): Sample[] =>
+  const known = (field: Exclude<keyof TopicSum, 'topic' | 'counts' | 'rates'>): Sample[] =>
     sums.flatMap(({ topic, [field]: value }) =>
       value === undefined ? [] : { labels: { topic }, value },
     );
@@ -372,6 +377,24 @@ function labeledMetrics(sums: readonly TopicSum[]): string[] {
       'rrmq_topic_copied_total',
       'Copies that this node has made since it started, including those in replayed log entries.',
       known('copiesMade'),
+    ),
+  ];
+}
+
+function rateMetrics(sums: readonly TopicSum[]): string[] {
+  const of = (field: 'limit' | 'used'): Sample[] =>
+    sums.flatMap(({ topic, rates = [] }) =>
+      rates.map(({ unit = '', periodMs, [field]: value }) => ({
+        labels: { topic, unit, period_seconds: periodMs / 1000 },
+        value,
+      })),
+    );
+  return [
+    gauge('rrmq_topic_rate_limit', 'Limit of each rate that a topic owns.', of('limit')),
+    gauge(
+      'rrmq_topic_rate_used',
+      'Amount of each rate that the topics that share it have used within the last period.',
+      of('used'),
     ),
   ];
 }

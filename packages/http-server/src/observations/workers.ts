@@ -378,7 +378,7 @@ export class Workers {
         // The job may have reported progress to the earlier leader.
         const [activeAt, unsettled] = [queue.time, range.count];
         this.#hold(work, { ...range, activity, deliveredAt: undefined, activeAt, unsettled });
-      } else if (action === 'progress' || prefetch === true) holding.activeAt = queue.time;
+      } else if (action !== 'extend' || prefetch === true) holding.activeAt = queue.time;
       else holding.extendedAt = queue.time;
     } else if (holding !== undefined) {
       holding.activeAt = queue.time;

@@ -1,6 +1,5 @@
 // Explains why ready messages are not delivered. The diagnoses of a topic and of a job share these rules.
 import type { Diagnosis } from '@rrmq/contract/internal';
-import type { TopicStats, TopicView } from '@rrmq/queue';
 import {
   type BlockedKey,
   IN_FLIGHT_MAX,
@@ -12,19 +11,13 @@ import { timeText } from '../json/message-text.ts';
 import { logTimeOf } from '../node/serving-node.ts';
 import { quote } from '../replies/error-text.ts';
 import type { Call } from '../request/call.ts';
+import { type Backlog, describeSpacing, describeStarts, explainRate } from './rate-holds.ts';
 import { CALL_OUTSIDE_STEPS, mayBlockSender } from './waiting-descendants.ts';
 import { formatCount, formatDoubledRate, formatNumber, formatRate, shellWord } from './wording.ts';
 
 /** The topic that a request asks about. */
-export interface Subject {
+export interface Subject extends Backlog {
   readonly call: Call;
-  readonly topic: TopicView;
-  readonly stats: TopicStats;
-}
-
-/** The part of a subject that the explanations read. The list of problems has no request. */
-interface Backlog extends Omit<Subject, 'call'> {
-  readonly call: Pick<Call, 'node'> & { readonly grant: Pick<Call['grant'], 'may'> };
 }
 
 const setCommand = ({ topic }: Backlog, options: string): string =>
@@ -61,8 +54,11 @@ export function explainPause(
 export const findRecentLimit = ({ call: { node }, topic }: Backlog): LimitKind | undefined =>
   node.queue.obstacles.recentLimit(topic.name, logTimeOf(node));
 
-/** Explains the pause or the limit that holds a ready job with this key, if one does. */
-export function explainObstacle(subject: Backlog, key: string | undefined): Diagnosis | undefined {
+/** Explains the pause or the limit that holds a ready job, if one does. */
+export function explainObstacle(
+  subject: Backlog,
+  { key, sequence }: { readonly key?: string | undefined; readonly sequence: number },
+): Diagnosis | undefined {
   const { call, topic } = subject;
   const blocked =
     key === undefined
@@ -70,18 +66,13 @@ export function explainObstacle(subject: Backlog, key: string | undefined): Diag
       : call.node.queue.obstacles.blockedKey(topic.name, key, findRecentLimit(subject));
   return (
     explainPause(subject, 'receiving') ??
-    (blocked ? explainKey(subject, blocked) : explainTopicLimit(subject))
+    (blocked ? explainKey(subject, blocked) : explainTopicLimit(subject, sequence))
   );
 }
 
-export function explainTopicLimit(subject: Backlog): Diagnosis | undefined {
-  const {
-    call: { node },
-    topic,
-    stats,
-  } = subject;
-  const { obstacles } = node.queue;
-  const { concurrency = Infinity, limits, rate } = topic.settings;
+export function explainTopicLimit(subject: Backlog, sequence?: number): Diagnosis | undefined {
+  const { topic, stats } = subject;
+  const { concurrency = Infinity, limits } = topic.settings;
   const backlog = formatCount(stats.ready, 'ready job');
   const leasesMax = Math.min(concurrency, limits.maxInFlight);
   const recent = findRecentLimit(subject);
@@ -98,20 +89,7 @@ export function explainTopicLimit(subject: Backlog): Diagnosis | undefined {
       setting,
     };
   }
-  // A high rate allows another delivery at almost any moment, but consumers then wait for the leader's next entry.
-  const starvesConsumers =
-    node.receives.waitingFor(topic.name) > 0 &&
-    obstacles.isRateLimited(topic.name, node.queue.time);
-  const isAtRate =
-    starvesConsumers || recent === 'rate' || obstacles.isRateLimited(topic.name, logTimeOf(node));
-  if (rate === undefined || !isAtRate) return undefined;
-  return {
-    cause: 'rate-limit',
-    summary: `The topic's rate limit of ${formatRate(rate)} holds back ${backlog}.`,
-    advice: 'Raise the rate limit.',
-    command: setCommand(subject, `--rate ${formatDoubledRate(rate)}`),
-    setting: 'rate',
-  };
+  return explainRate(subject, sequence, recent === 'rate');
 }
 
 export function explainConsumers({ call: { node }, topic: { name }, stats }: Backlog): Diagnosis {
@@ -195,7 +173,7 @@ export function explainKey(
   blocked: BlockedKey,
   heldBack = blocked.ready,
 ): Diagnosis {
-  const { key, ready, limits, by, holder, hasException } = blocked;
+  const { key, ready, limits, by, holder, hasException, refillAt } = blocked;
   const mayRead = subject.call.grant.may('read', subject.topic.name);
   const fields = { ...(mayRead && { key }), ...pointAt(subject, holder) };
   const isMainKey = ready * 2 > heldBack;
@@ -235,13 +213,17 @@ export function explainKey(
     };
   }
   if (by === 'rate' && limits.rate !== null) {
+    const until = refillAt === undefined ? undefined : timeText(refillAt, subject.call.node.queue);
+    const starts = until === undefined ? '' : ` ${describeStarts(limits.rate, until, ready)}`;
     return {
       cause: 'key-rate-limit',
-      summary: `${name} is at its rate limit of ${formatRate(limits.rate)}, which holds back ${backlog}.`,
-      advice: 'Raise the rate limit per key.',
+      summary: `${name} has a rate limit of ${formatRate(limits.rate)}, which holds back ${backlog}. ${describeSpacing(limits.rate)}${starts}`,
+      advice:
+        'Wait, or raise the rate limit per key. A larger burst also lets jobs start sooner, but a period can then exceed the limit.',
       command: setCommand(subject, `${forKey}--key-rate ${formatDoubledRate(limits.rate)}`),
       setting: hasException ? 'keys.exceptions' : 'keys.rate',
       ...fields,
+      ...(until !== undefined && { until }),
     };
   }
   const { topic, call } = subject;

@@ -1,6 +1,6 @@
 // Applies the rule for jobs that have been ready for too long. See `docs/internals/problems.md`.
 import { type Diagnosis, durationText } from '@rrmq/contract/internal';
-import { toWallTime } from '@rrmq/queue/internal';
+import { type LongestWait, toWallTime } from '@rrmq/queue/internal';
 import { findJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';
 import { explainObstacle } from './backlog.ts';
@@ -21,7 +21,7 @@ export function findLongWait(examined: Examined): Finding | undefined {
   const waitMs = now - queue.aheadMs - toWallTime(queue, oldest.readyAt);
   if (waitMs <= limit) return undefined;
   const describe = (mayRead: boolean) => {
-    const { summary, advice, command, key } = explainWait(examined, oldest.key, mayRead);
+    const { summary, advice, command, key } = explainWait(examined, oldest, mayRead);
     return {
       title: (tense: Tense) =>
         `A job ${tense('has', 'had')} been ready for ${spellElapsed(waitMs)}.${tense(` ${summary}`, '')}`,
@@ -55,15 +55,17 @@ export function findLongWait(examined: Examined): Finding | undefined {
   };
 }
 
-/** Names the pause, key or limit that holds a job. Without `mayRead`, it reveals no key. */
+/** Names the pause, key or limit that holds a job. Without `mayRead`, it reveals no key. It names no other topic. */
 function explainWait(
   { node, topic, stats }: Examined,
-  key: string | undefined,
+  job: LongestWait,
   mayRead: boolean,
 ): Omit<Diagnosis, 'cause'> {
-  const backlog = { call: { node, grant: { may: () => mayRead } }, topic, stats };
+  const may = (_access: unknown, name: string | undefined): boolean =>
+    mayRead && name === topic.name;
+  const backlog = { call: { node, grant: { may } }, topic, stats };
   return (
-    explainObstacle(backlog, key) ?? {
+    explainObstacle(backlog, job) ?? {
       summary: `The topic has ${formatCount(stats.ready, 'ready job')} and ${formatCount(stats.leased, 'job')} in flight.`,
       advice: 'Start more workers, or raise their concurrency.',
       command: `rrmq workers --topic ${shellWord(topic.name)}`,

@@ -1,6 +1,6 @@
 import { RATE_LIMIT_MAX } from '@rrmq/contract';
 import { durationText } from '@rrmq/contract/internal';
-import type { Rate } from '@rrmq/queue/internal';
+import type { Rate, TopicRate } from '@rrmq/queue/internal';
 
 /** Quotes a name for a POSIX shell. Returns a placeholder for a name that is unprintable or looks like an option. */
 export function shellWord(name: string, placeholder = 'topic'): string {
@@ -39,8 +39,8 @@ export const formatElapsed = (ms: number): string => durationText(Math.ceil(ms /
 
 export const formatBytes = (bytes: number): string => `${formatNumber(Math.floor(bytes / 1e6))} MB`;
 
-export const formatRate = ({ limit, periodMs }: Rate): string =>
-  `${limit}/${durationText(periodMs).replaceAll(' ', '')}`;
+export const formatRate = ({ limit, periodMs, unit }: TopicRate): string =>
+  `${limit}${unit === undefined ? '' : ` ${unit}`}/${durationText(periodMs).replaceAll(' ', '')}`;
 
 export const formatDoubledRate = (rate: Rate): string =>
   formatRate({ ...rate, limit: Math.min(rate.limit * 2, RATE_LIMIT_MAX) });

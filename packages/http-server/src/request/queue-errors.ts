@@ -21,8 +21,10 @@ import { ErrorReply } from '../replies/reply.ts';
 export interface ErrorSubject {
   readonly kind?: PlainCommand['kind'];
   readonly topic?: string;
-  /** Target topic of a redrive, a replay or a move. */
+  /** Target topic of a redrive, a replay or a move, or the topic in `rateFrom`. */
   readonly to?: string | undefined;
+  /** A topic that shares the rates of `topic`. */
+  readonly sharer?: string | undefined;
   /** Source topic of a subscription. */
   readonly source?: string;
   /** Name of a schedule, a step or a signal. */
@@ -66,6 +68,10 @@ const details = {
     `Topic ${topicOf(s)} does not satisfy the If-Match or If-None-Match header. Get the topic's current ETag with GET ${pathOf(s)}.`,
   'keyed-backlog': (s) =>
     `The setting keys.byPriority cannot be turned on or off while topic ${topicOf(s)} has ready jobs with a key, so nothing was changed. Keep its current value, or repeat the change after those jobs have started.`,
+  'invalid-rate-owner': ({ to }) =>
+    `${to === undefined ? 'The topic in rateFrom' : `Topic ${quote(to)}`} has no rate of its own, so its rates cannot be shared. Give it a rate first. If it has a rateFrom itself, name that owner instead.`,
+  'rate-in-use': (s) =>
+    `Topic ${topicOf(s)} cannot be deleted or give up its rates while ${s.sharer === undefined ? 'another topic' : `topic ${quote(s.sharer)}`} shares them. Remove the rateFrom setting of each sharing topic first.`,
   'too-many-paused-keys': (s) =>
     `Topic ${topicOf(s)} already has ${PAUSED_KEYS_MAX} paused keys, so the key was not paused. Resume another key, or pause the whole topic.`,
   paused: (s) =>

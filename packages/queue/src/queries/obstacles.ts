@@ -10,7 +10,6 @@ import { type Read, stepOf } from '../state/jobs/flows-view.ts';
 import { findRetryingStep, listOpenSteps, waitsFor } from '../state/jobs/open-steps.ts';
 import { findRunNowSignals } from '../state/jobs/run-now-signals.ts';
 import { awaitsHold } from '../state/keys/key-holds.ts';
-import { deliverableIn } from '../state/limits/delivery-limits.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { DelayedRow } from '../state/timers.ts';
 import { type Topic, hasKeyedReady, liveCount } from '../state/topics/topic.ts';
@@ -50,10 +49,8 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
       }),
     waitsFor: (peeked, name) => read(() => waitsFor(state, peeked, name)),
     runNowSignal: (flow) => read(() => findRunNowSignals(state.flows, flow).next),
-    isRateLimited(name, now) {
-      const moment = { at: Math.max(now, state.at), version: state.version };
-      return inTopic(name, (topic) => deliverableIn(topic, moment) <= 0) ?? false;
-    },
+    isRepeatedStep: (name, step) =>
+      inTopic(name, ({ slot }) => state.producers.check(slot, step).kind === 'duplicate') ?? false,
     nextDeliveryAt: (name) => inTopic(name, (topic) => findNextDelivery(state, topic)),
     isKeyOfLeasePaused(name, sequence) {
       const topic = state.topics.get(name);
@@ -158,7 +155,9 @@ function describeKey(
   if (key === undefined || record === undefined) return undefined;
   const limits = limitsOfKey(settings.keys, key);
   const hasException = settings.keys?.exceptions.some((each) => each.key === key) ?? false;
-  const fields = { key, ready: record.count, limits, hasException };
+  const usage = topic.keyRates.find(key);
+  const refillAt = usage?.waits === true ? usage.dueAt : undefined;
+  const fields = { key, ready: record.count, limits, hasException, refillAt };
   if (topic.pausedKeys.find(key) !== undefined)
     return { ...fields, by: 'pause', holder: undefined };
   if (!record.blocked) {
@@ -182,7 +181,7 @@ function describeKey(
   if (leased !== undefined)
     return {
       ...fields,
-      by: topic.keyRates.find(key)?.waits === true ? 'rate' : 'concurrency',
+      by: refillAt === undefined ? 'concurrency' : 'rate',
       holder: leased,
     };
   const holder = sampleDelayed(topic, ({ blocks }) => blocks).find(

@@ -1,5 +1,10 @@
 import { isJson } from '../../message-content.ts';
-import { scheduleNameSchema, topicNameSchema, v1Endpoints } from '../../schemas.late.ts';
+import {
+  innermostIssue,
+  scheduleNameSchema,
+  topicNameSchema,
+  v1Endpoints,
+} from '../../schemas.late.ts';
 import { asSentence } from '../../terminal/text.ts';
 import { JSON_TYPE, scheduleFields, subscriptionFields, topicFields } from './canonical.ts';
 import { type Entry, entryOf, jsonOf, offsetAt, parseFile, plainOf } from './document.ts';
@@ -11,7 +16,9 @@ import { InvalidFile, type Problem, type SourceFile } from './source-file.ts';
 interface Schema<Output> {
   safeParse(value: unknown): {
     readonly data?: Output;
-    readonly error?: { readonly issues: readonly { path: PropertyKey[]; message: string }[] };
+    readonly error?: {
+      readonly issues: readonly NonNullable<Parameters<typeof innermostIssue>[0]>[];
+    };
   };
 }
 

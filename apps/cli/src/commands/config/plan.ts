@@ -140,11 +140,19 @@ function planUpdates(
   for (const update of updates) {
     const { name, before, after } = update;
     if (ofCreated.has(name) && !hasRate(before?.fields)) {
-      const [gain, rest] = splitUpdate(update, { ...before?.fields, rateFrom: null, rate: after?.['rate'] });
+      const [gain, rest] = splitUpdate(update, {
+        ...before?.fields,
+        rateFrom: null,
+        rate: after?.['rate'],
+      });
       first.push(...gain);
       main.push(...rest);
     } else if (ofDeleted.has(name) && !hasRate(after)) {
-      const [rest, loss] = splitUpdate(update, { ...after, rateFrom: null, rate: before?.fields['rate'] });
+      const [rest, loss] = splitUpdate(update, {
+        ...after,
+        rateFrom: null,
+        rate: before?.fields['rate'],
+      });
       main.push(...rest);
       last.push(...loss);
     } else main.push(update);
@@ -180,7 +188,9 @@ function topicCreations(creations: readonly Change[]): Change[] {
   const steps: Change[] = [];
   const secondSteps: Change[] = [];
   const visited = new Set<Change>();
-  for (const first of creations.toSorted((a, b) => Number(awaitsOwner(a)) - Number(awaitsOwner(b)))) {
+  for (const first of creations.toSorted(
+    (a, b) => Number(awaitsOwner(a)) - Number(awaitsOwner(b)),
+  )) {
     if (visited.has(first)) continue;
     const stack = [first];
     for (let top = stack.pop(); top !== undefined; top = stack.pop()) {

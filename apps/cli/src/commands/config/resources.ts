@@ -84,7 +84,8 @@ export function referencesOf(resource: Resource): (readonly [path: string, topic
       ...(typeof deadLetterTo === 'string' ? [['deadLetterTo', deadLetterTo] as const] : []),
     ];
   }
-  const paths = resource.kind === 'topic' ? ['deadLetterTo.topic', 'copyDeadTo.topic', 'rateFrom'] : ['topic'];
+  const paths =
+    resource.kind === 'topic' ? ['deadLetterTo.topic', 'copyDeadTo.topic', 'rateFrom'] : ['topic'];
   return paths.flatMap((path) => {
     const topic = fieldAt(resource.fields, path);
     return typeof topic === 'string' ? [[path, topic] as const] : [];

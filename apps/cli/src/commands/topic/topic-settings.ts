@@ -99,7 +99,11 @@ function addOption(command: RrmqCommand, setting: TopicSetting): RrmqCommand {
     case 'rate':
       return addBurstOption(addNumber('n/duration', parseRateLimit), flag, BURST_MAX);
     case 'rates':
-      return addBurstOption(command.repeatable(`${flag} <rate>`, help, collectRates), flag, COST_MAX);
+      return addBurstOption(
+        command.repeatable(`${flag} <rate>`, help, collectRates),
+        flag,
+        COST_MAX,
+      );
     case 'choice':
       return command.choice(`${flag} <what>`, help, Object.keys(setting.choices));
     case 'switch':

@@ -87,6 +87,7 @@ export function settledText(
 function isPaused(queue: QueueView, name: string, token: string): boolean {
   const topic = queue.topic(name);
   if (topic?.paused.receiving === true) return true;
+  if (queue.rates.usage(name, queue.time)?.pausedUntil !== undefined) return true;
   if (topic?.pausedKeys === undefined) return false;
   const { sequence } = rangeOfToken(parseLeaseToken(token).token);
   return queue.obstacles.isKeyOfLeasePaused(name, sequence);

@@ -39,8 +39,7 @@ export function explainHeldChildren(
     const child = queue.message(name, sequence);
     if (child === undefined || (state === 'waiting' && !awaitsAdmission(child))) continue;
     const [topic, stats] = [queue.topic(name), queue.stats(name)];
-    const { key } = child.message;
-    const obstacle = topic && stats && explainObstacle({ call, topic, stats }, key);
+    const obstacle = topic && stats && explainObstacle({ call, topic, stats }, child.message);
     if (obstacle === undefined) continue;
     const summary = `${opening} A step cannot start in topic ${quote(name)}. ${obstacle.summary}`;
     // Readers apply these two fields to the topic that they have asked about.

@@ -6,6 +6,7 @@ import {
   findDedupConflict,
   headerOptionsSchema,
   optionHeaders,
+  readCost,
 } from '@rrmq/contract/internal';
 import type { Attributes, NewMessage } from '@rrmq/queue';
 import { type ParsedMessage, groupJobOptions, isOrdered } from '../../json/retry-fields.ts';
@@ -33,6 +34,10 @@ const BACKOFF_CONFLICT = invalidParameter(
   'Together with the RRMQ-Backoff-* headers, the backoff.initialMs of a message exceeds its backoff.maxMs. Set both fields on the message.',
 );
 
+const MALFORMED_COST = invalidParameter(
+  `The ${headers.cost} header must list each unit once with a whole number, as in "tokens=5000, images=2".`,
+);
+
 const NO_DEDUP_ID = invalidParameter(
   `The ${headers.dedupUntil} header applies to every message, and dedupUntil requires dedupId. Give each message its own dedupId.`,
 );
@@ -52,7 +57,9 @@ export function parseHeaderFields(
   const parsed = headerOptionsSchema.safeParse(fields);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    const header = optionHeaders.find(({ path }) => path === issue?.path.join('.'));
+    const header = optionHeaders.find(({ path }) =>
+      `${issue?.path.join('.')}.`.startsWith(`${path}.`),
+    );
     const name = header?.name ?? `${headers.attributePrefix}*`;
     return invalidParameter(`The ${name} header ${issue?.message ?? 'is invalid'}`);
   }
@@ -120,6 +127,12 @@ function readFields(call: Call): Record<string, unknown> | ErrorReply {
   for (const { name, path, schema } of optionHeaders) {
     const given = call.headers[name.toLowerCase()]?.toString();
     if (given === undefined) continue;
+    if (path === 'cost') {
+      const cost = readCost(given);
+      if (cost === undefined) return MALFORMED_COST;
+      values.push([path, cost]);
+      continue;
+    }
     const value = schema.type === 'string' ? textOfHeader(given) : numberOrText(given);
     if (value === undefined) return invalidParameter(`The ${name} header must be valid UTF-8.`);
     values.push([path, value]);

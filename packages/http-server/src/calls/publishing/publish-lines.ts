@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { setTimeout as pause } from 'node:timers/promises';
 import { MESSAGES_PER_CALL_MAX, PROBLEM_MEDIA_TYPE, headers } from '@rrmq/contract';
+import { newerFeature } from '@rrmq/contract/features';
 import {
   type PartlyPublished,
   type PublishedLines,
@@ -30,6 +31,7 @@ import { PRODUCER_HEADERS } from '../../request/parameters.ts';
 import { undelayedCount } from '../../request/proposals.ts';
 import { commandError, unknownTopic } from '../../request/queue-errors.ts';
 import { BODY_BUDGET_EXCEEDED } from '../../wire/request-body.ts';
+import { checkCosts } from './cost-limits.ts';
 import { skipsDeadDuplicates } from './dead-duplicates.ts';
 import { checkUniqueJobs } from './fan-out.ts';
 import {
@@ -206,8 +208,12 @@ class LineUpload {
     // Batches are not sent through `propose`, which checks the version of other commands.
     const refusal =
       (message.job ?? message.recovery) &&
-      (checkFeature(node, message.recovery ? 'recoveredJobs' : messagesFeature([message])) ??
-        checkUniqueJobs(node, this.#input.topic, [message]));
+      (checkFeature(
+        node,
+        newerFeature(message.recovery ? 'recoveredJobs' : 'base', messagesFeature([message])),
+      ) ??
+        checkUniqueJobs(node, this.#input.topic, [message]) ??
+        checkCosts(node, this.#input.topic, [message]));
     return (
       refusal ?? checkTiming(node, [message], () => this.#input.topic) ?? withDebounceKey(message)
     );

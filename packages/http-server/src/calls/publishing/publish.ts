@@ -1,7 +1,7 @@
 import { BODY_BYTES_MAX, headers } from '@rrmq/contract';
 import { BYTES_CODING, listsBytesCoding } from '@rrmq/contract/internal';
 import { type QueueView, messageId } from '@rrmq/queue';
-import type { Published } from '@rrmq/queue/internal';
+import type { ProducerStep, Published } from '@rrmq/queue/internal';
 import type { LogTime } from '@rrmq/raft';
 import { type Clocks, timeText } from '../../json/message-text.ts';
 import { ErrorReply, type Reply, invalidParameter, jsonTextReply } from '../../replies/reply.ts';
@@ -12,6 +12,7 @@ import { propose, withIdempotencyKey, withTopic } from '../../request/proposals.
 import { commandError } from '../../request/queue-errors.ts';
 import { findResult, withFirstResponse } from '../../request/repeats.ts';
 import { parseMessageId } from '../../selecting/job-lookup.ts';
+import { checkCosts } from './cost-limits.ts';
 import { skipsDeadDuplicates } from './dead-duplicates.ts';
 import { checkUniqueJobs, withBlocked } from './fan-out.ts';
 import { checkTiming } from './message-timing.ts';
@@ -36,12 +37,8 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   const producer = parseProducer(call);
   if (producer instanceof ErrorReply) return producer;
   const messages = withTraceContext(call, parsed);
-  const timingError = checkTiming(
-    call.node,
-    messages,
-    () => topic,
-    body.kind === 'json' && isList(body.value) ? 'messages' : undefined,
-  );
+  const list = body.kind === 'json' && isList(body.value) ? 'messages' : undefined;
+  const timingError = checkTiming(call.node, messages, () => topic, list);
   // The topic's delay may have changed since the first attempt of a repeated request.
   if (timingError !== undefined && findResult(call) === undefined) return timingError;
   if (producer !== undefined && messages.some(({ dedupId }) => dedupId !== undefined))
@@ -49,6 +46,8 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   const { queue } = call.node;
   const uniqueError = checkUniqueJobs(call.node, topic, messages);
   if (uniqueError !== undefined && findResult(call) === undefined) return uniqueError;
+  const costError = checkCosts(call.node, topic, messages, list);
+  if (costError !== undefined && !wasAccepted(call, topic, producer)) return costError;
   const predecessor =
     query.predecessor === undefined ? undefined : parseMessageId(query.predecessor);
   const skipsDead = skipsDeadDuplicates(call, messages) || undefined;
@@ -75,6 +74,11 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
     return undefined;
   });
 };
+
+/** Returns whether an earlier attempt of this request has taken effect. */
+const wasAccepted = (call: Call, topic: string, producer: ProducerStep | undefined): boolean =>
+  findResult(call) !== undefined ||
+  (producer !== undefined && call.node.queue.obstacles.isRepeatedStep(topic, producer));
 
 const SEQUENCE_WAIT = /(?:^|,)\s*sequence\s*=\s*"?wait"?\s*(?:[,;]|$)/i;
 

@@ -18,8 +18,10 @@ export const isRecovered = ({ recovered }: ParsedMessage): boolean => recovered 
 export function withRecovery(
   { grant }: Call,
   topic: string,
-  { recovered, ...message }: ParsedMessage,
-): NewMessage | ErrorReply {
+  { recovered, ...fields }: ParsedMessage,
+): ParsedMessage | ErrorReply {
+  // A job that was accepted once must not be lost to a limit that has been lowered since.
+  const message = recovered === undefined ? fields : { checkCost: false, ...fields };
   const { from, origin, sharesDedupId } = recovered ?? {};
   // A job that returns to the topic in which it failed loses its origin, as in a move.
   const returns = origin?.topic === topic && origin.copy === undefined;
