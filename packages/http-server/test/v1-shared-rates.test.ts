@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
+import { until } from '@rrmq/test-support/until';
 import { CALL, JOB, JobCalls, type Json } from './support/job-calls.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 
@@ -49,7 +50,7 @@ describe('the rates of a topic', () => {
   it.each<[object, string]>([
     [{ rate: [] }, 'rate must not be empty'],
     [{ rate: '100/min' }, 'rate must be an object with a limit and a periodMs'],
-    [{ rate: [1, 2, 3, 4, 5].map((periodMs) => ({ limit: 1, periodMs })) }, 'at most 4 rates'],
+    [{ rate: [1, 2, 3, 4, 5].map((periodMs) => ({ limit: 1, periodMs })) }, 'up to 4 of them'],
     [{ rate: { limit: 5 } }, 'rate.periodMs must be an integer'],
     [{ rate: { ...PLAIN, limit: 1e7 } }, 'rate.limit must be at most 1000000 without a unit'],
     [{ rate: { ...PLAIN, defaultCost: 1 } }, 'rate.defaultCost requires a unit'],
@@ -201,14 +202,14 @@ describe('a topic that shares rates', () => {
     await t.publish();
     await t.ok('POST', 'topics/mails/messages', { body: 1 });
     await t.settle('release', await t.lease(), { delayMs: 5000, scope: 'topic' });
-    const until = '2026-01-01T00:00:05.000Z';
+    const time = '2026-01-01T00:00:05.000Z';
     expect([await t.receive(), await t.receive('mails')]).toEqual([undefined, undefined]);
-    expect(await t.get('topics/mails')).toMatchObject({ rateUsage: { pausedUntil: until } });
+    expect(await t.get('topics/mails')).toMatchObject({ rateUsage: { pausedUntil: time } });
     for (const path of ['topics/orders', JOB]) {
       expect(await t.get(`${path}/diagnosis`)).toMatchObject({
         cause: 'rate-paused',
         owner: 'mails',
-        until,
+        until: time,
         command: 'rrmq topic resume mails --only receiving',
       });
     }
@@ -238,14 +239,14 @@ describe('the cost of a job', () => {
     ],
     [
       'a flow',
-      (t) => t.ok('POST', 'flows', { steps: [{ name: 'a', topic: 'mails', ...message }] }),
+      (t) => t.ok('POST', 'flows', { messages: [{ name: 'a', topic: 'mails', ...message }] }),
     ],
     [
       'a schedule',
       async (t) => {
         const schedule = { topic: 'mails', everyMs: MINUTE_MS, message };
         expect(await t.ok('PUT', 'schedules/s', schedule)).toMatchObject({ message: { cost } });
-        await t.advance(MINUTE_MS);
+        await t.ok('POST', 'schedules/s/run');
       },
     ],
   ])('is kept from %s, and shown by reads and deliveries', async (name, send) => {
@@ -332,12 +333,12 @@ describe('the diagnosis of a rate', () => {
     await using t = await JobCalls.start(settings);
     for (let count = 0; count < 3; count += 1) await t.publish({ key: 'acme' });
     await t.complete(1);
-    const until = '2026-01-01T04:48:00.000Z';
+    const time = '2026-01-01T04:48:00.000Z';
     const summary = expect.stringContaining(
-      `The limit spaces jobs evenly, one every 4h 48m. The next job should start at ${until}, and the last one about 4h 48m later.`,
+      `The limit spaces jobs evenly, one every 4h 48m. The next job should start at ${time}, and the last one about 4h 48m later.`,
     );
     for (const path of ['topics/orders', 'topics/orders/messages/1-2'])
-      expect(await t.get(`${path}/diagnosis`)).toMatchObject({ cause, until, summary });
+      expect(await t.get(`${path}/diagnosis`)).toMatchObject({ cause, until: time, summary });
     await t.advance(daily.periodMs / 5 - 1);
     expect(await t.receive()).toBeUndefined();
     await t.advance(1);
@@ -349,7 +350,7 @@ describe('the diagnosis of a rate', () => {
     await t.ok('POST', 'topics/mails/messages', { body: 1, cost });
     await t.lease('mails');
     await t.publish({ cost: { tokens: 500 } });
-    const until = '2026-01-01T00:01:00.000Z';
+    const time = '2026-01-01T00:01:00.000Z';
     for (const path of ['topics/orders', JOB]) {
       expect(await t.get(`${path}/diagnosis`)).toMatchObject({
         cause: 'rate-limit',
@@ -358,11 +359,11 @@ describe('the diagnosis of a rate', () => {
           "rrmq topic set mails --rate '100 calls/1m' --rate '2000 tokens/1m, default cost 10, burst 1000'",
         owner: 'mails',
         unit: 'tokens',
-        until,
+        until: time,
       });
     }
     const hidden = await t.get('topics/orders/diagnosis', await bearerOf(t.node, 'read:orders'));
-    expect(hidden).toMatchObject({ cause: 'rate-limit', until });
+    expect(hidden).toMatchObject({ cause: 'rate-limit', until: time });
     expect(JSON.stringify(hidden)).not.toContain('mails');
     await t.advance(MINUTE_MS - 1);
     expect(await t.receive()).toBeUndefined();
@@ -377,6 +378,27 @@ describe('the diagnosis of a rate', () => {
     expect(await t.get('topics/orders/diagnosis')).toMatchObject({
       cause: 'rate-limit',
       summary: expect.stringContaining('after a burst of 100 tokens'),
+    });
+  });
+
+  it('names the turn of a larger job in another sharing topic', async () => {
+    await using t = await startSharing();
+    for (let count = 0; count < 2; count += 1)
+      await t.ok('POST', 'topics/mails/messages', { body: 1, cost });
+    await t.lease('mails');
+    const startWaiting = async (topic: string) => {
+      t.send('POST', `topics/${topic}/receive`, { waitMs: 20_000 }).catch(() => undefined);
+      const readWaiting = async () =>
+        ((await t.get(`topics/${topic}?consistency=leader`))['stats'] as Json)['waiting'];
+      await until(async () => (await readWaiting()) === 1);
+    };
+    await startWaiting('mails');
+    await startWaiting('orders');
+    await t.publish();
+    expect(await t.get(`${JOB}/diagnosis`)).toMatchObject({
+      cause: 'rate-limit',
+      summary: expect.stringContaining('A job of another sharing topic has its turn first'),
+      until: '2026-01-01T00:01:00.000Z',
     });
   });
 

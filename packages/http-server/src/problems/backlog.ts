@@ -59,14 +59,18 @@ export function explainObstacle(
   subject: Backlog,
   { key, sequence }: { readonly key?: string | undefined; readonly sequence: number },
 ): Diagnosis | undefined {
-  const { call, topic } = subject;
-  const blocked =
-    key === undefined
-      ? undefined
-      : call.node.queue.obstacles.blockedKey(topic.name, key, findRecentLimit(subject));
+  const { obstacles } = subject.call.node.queue;
+  const explainOwnKey = (recent?: LimitKind): Diagnosis | undefined => {
+    const blocked =
+      key === undefined ? undefined : obstacles.blockedKey(subject.topic.name, key, recent);
+    return blocked && explainKey(subject, blocked);
+  };
+  // A key that was at its limit only a moment ago comes last, because the topic's rate may hold the job for hours.
   return (
     explainPause(subject, 'receiving') ??
-    (blocked ? explainKey(subject, blocked) : explainTopicLimit(subject, sequence))
+    explainOwnKey() ??
+    explainTopicLimit(subject, sequence) ??
+    explainOwnKey(findRecentLimit(subject))
   );
 }
 

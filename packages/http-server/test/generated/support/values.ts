@@ -1,5 +1,5 @@
-import { CHILD_DIGEST_CHARS, RESULT_BYTES_MAX } from '@rrmq/contract';
-import { tokenSchema } from '@rrmq/contract/internal';
+import { BURST_MAX, CHILD_DIGEST_CHARS, RESULT_BYTES_MAX } from '@rrmq/contract';
+import { type TopicRateBody, tokenSchema } from '@rrmq/contract/internal';
 import type { JsonSchema } from '@rrmq/contract/openapi';
 import * as fc from 'fast-check';
 import type { Swarm } from './swarm.ts';
@@ -60,6 +60,8 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
   traceparent: ['00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01'],
   'RRMQ-Worker': ['worker-1', 'w'.repeat(128)],
   'RRMQ-Max-Failures': ['1', '3', 'unlimited'],
+  'RRMQ-Cost': ['a=0', 'a=1, calls=1', 'b=5'],
+  unit: ['a', 'b', 'calls'],
   'Producer-Id': ['producer'],
   'If-None-Match': ['*'],
 };
@@ -68,6 +70,7 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
 const POOLS: Readonly<Record<string, Pool>> = {
   to: 'other-topic',
   source: 'other-topic',
+  rateFrom: 'other-topic',
   id: 'messages',
   ids: 'messages',
   after: 'earlier-step',
@@ -96,7 +99,7 @@ const STEP_FORMS: readonly (readonly [string, readonly string[]])[] = [
 
 /** The fields that hold messages back, use up leases or narrow a request. They are set less often, so that other features get traffic. */
 const OBSTACLES =
-  /^(?:limits|rate|concurrency|keys|delayMs|deliverAt|ttlMs|backoff|deadRetention|onCopied|waitMs|olderThanMs|ids|settle)$/;
+  /^(?:limits|rate|rateFrom|concurrency|keys|delayMs|deliverAt|ttlMs|backoff|deadRetention|onCopied|waitMs|olderThanMs|ids|settle)$/;
 const OBSTACLE_SHARES = [0, 0, 0, 0, 0, 2, 5, 9];
 const FIELD_SHARES = [0, 5, 7, 9, 9];
 
@@ -193,6 +196,10 @@ export class Values {
     const record = fc.record(Object.fromEntries(fields), { noNullPrototype: true });
     if (all.includes('reopen'))
       return fc.tuple(record, fc.nat(STEP_FORMS.length)).map((each) => withValidForm(...each));
+    if (all.includes('defaultCost')) return record.map(withValidRate);
+    // A topic cannot have both settings.
+    if (all.includes('rateFrom'))
+      return record.map((body) => (body['rateFrom'] ? { ...body, rate: undefined } : body));
     if (all.includes('digests')) return record.map(withFittingDigests);
     // Only `accept` takes these fields, so they would make most other bulk requests invalid.
     if (all.includes('action') && all.includes('differences'))
@@ -253,6 +260,20 @@ function withValidForm(step: Record<string, unknown>, index: number): Record<str
   if (form === undefined) return step;
   const [kind, fields] = form;
   return { ...Object.fromEntries(['name', ...fields].map((field) => [field, step[field]])), kind };
+}
+
+/** Fits the other fields of a topic's rate to its unit, because random combinations are rarely valid. */
+function withValidRate(rate: Record<string, unknown>): Record<string, unknown> {
+  const { unit, limit, burst, defaultCost = 1 } = rate as Partial<TopicRateBody>;
+  const limitMax = unit === undefined ? BURST_MAX : Infinity;
+  const cap = (value: number | undefined) => value && Math.min(value, limit ?? 1, limitMax);
+  const needsCost = unit !== undefined && unit !== 'calls';
+  return {
+    ...rate,
+    limit: cap(limit),
+    burst: unit === undefined ? burst && Math.min(burst, BURST_MAX) : cap(burst),
+    defaultCost: needsCost ? cap(defaultCost) : undefined,
+  };
 }
 
 /** Gives each child a digest, because a step with any other number of digests is invalid. */
