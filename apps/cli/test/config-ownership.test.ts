@@ -211,6 +211,7 @@ describe('apply', () => {
     maxFailures: null,
     maxCrashes: 3,
     backoff: { initialMs: 10, maxMs: 20, jitter: 0 },
+    cost: { tokens: 5, calls: 2 },
   };
 
   it.each([everyOption, { name: 'send' }, { key: 'k' }, {}])(

@@ -94,9 +94,10 @@ describe('rrmq apply with shared rates', () => {
     await apply({ topics: { a: OWNER, b: { rateFrom: 'a' }, c: {} } }, '--prune');
     const scopes = ['manage:b', 'manage:c'];
     const { token } = await nodes.client.tokens.create({ name: 'team', scopes });
-    const exported = await nodes.run(['export', '--token', token]);
-    expect(await apply(exported.out, '--token', token)).toEqual(UNCHANGED);
-    const { err } = await apply({ topics: { c: { rateFrom: 'a' } } }, '--token', token);
+    const env = { RRMQ_TOKEN: token };
+    const applyAsTeam = (text: string) => nodes.run(['apply', '-f', '-'], { env, stdin: [text] });
+    expect(await applyAsTeam((await nodes.run(['export'], { env })).out)).toEqual(UNCHANGED);
+    const { err } = await applyAsTeam('topics: { c: { rateFrom: a } }');
     expect(err).toContain('manage:a');
   });
 });

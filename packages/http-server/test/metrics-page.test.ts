@@ -42,6 +42,7 @@ async function scrapeEverything(): Promise<[string, Family][]> {
   node.group.gaugeOverrides = { peers: [peer], differingClocks, freeBytes: 1 };
   await node.call('PUT', '/topic', { topic: 'orders' });
   await node.call('PUT', '/topic', { topic: 'emails' });
+  await node.call('PUT', '/v1/topics/emails', { rate: { limit: 1, periodMs: 1000 } });
   await node.call('PUT', '/v1/topics/emails/subscriptions/orders', {});
   await node.call('PUT', '/message', { topic: 'orders', message: 'm' });
   await node.call('POST', '/v1/topics/orders/receive', { waitMs: 0 });

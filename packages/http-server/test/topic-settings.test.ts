@@ -43,6 +43,7 @@ const SAMPLES: Readonly<Record<Exclude<TopicSetting['kind'], 'choice'>, readonly
   switch: [true],
   topic: ['failed'],
   rate: [{ limit: 1, periodMs: 1000 }],
+  rates: [{ limit: 1, periodMs: 1000 }],
   exceptions: [{ acme: { concurrency: 2 } }],
   tags: [{ team: 'shop' }],
 };

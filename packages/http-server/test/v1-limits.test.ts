@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { topicSchema } from '@rrmq/contract/internal';
+import { listRates, topicSchema } from '@rrmq/contract/internal';
 import { TopicCalls, json, refusal } from './support/v1-topic-calls.ts';
 
 const PATH = '/v1/topics/orders';
@@ -41,7 +41,8 @@ describe('the limits of a topic', () => {
 
   it('have a burst that follows the limit unless it is set explicitly', async () => {
     await using t = await TopicCalls.start({ rate: { limit: 100, periodMs: 60_000 } });
-    const burstAfter = async (rate: object) => (await patched(t, { rate })).rate?.burst;
+    const burstAfter = async (rate: object) =>
+      listRates((await patched(t, { rate })).rate)[0]?.burst;
     expect(await burstAfter({})).toBe(1);
     expect(await burstAfter({ limit: 60_000 })).toBe(100);
     expect(await burstAfter({ limit: 50, periodMs: 10 })).toBe(50);

@@ -285,6 +285,15 @@ describe('the cost of a job', () => {
     },
   );
 
+  it('is shown in the compact form of a batch of deliveries', async () => {
+    await using t = await JobCalls.start();
+    await t.ok('POST', 'topics/mails/messages', { messages: [message, message] });
+    const head = { Prefer: 'return=minimal' };
+    expect(await t.ok('POST', 'topics/mails/receive', { max: 2 }, head)).toMatchObject({
+      messages: [{ cost }, { cost }],
+    });
+  });
+
   it('refuses a direct publish above the limit, unless the message opts out', async () => {
     await using t = await startSharing();
     const large = { body: 1, cost: { tokens: 1001, images: 5000 } };
@@ -390,7 +399,7 @@ describe('the diagnosis of a rate', () => {
       t.send('POST', `topics/${topic}/receive`, { waitMs: 20_000 }).catch(() => undefined);
       const readWaiting = async () =>
         ((await t.get(`topics/${topic}?consistency=leader`))['stats'] as Json)['waiting'];
-      await until(async () => (await readWaiting()) === 1);
+      await until('the request waits', async () => (await readWaiting()) === 1);
     };
     await startWaiting('mails');
     await startWaiting('orders');

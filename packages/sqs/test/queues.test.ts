@@ -96,6 +96,24 @@ describe('a queue', () => {
     expect(await queue.attributes()).toEqual(before);
   });
 
+  it('keeps its shared rates when its attributes change, and cannot be deleted while it owns them', async () => {
+    const [owner, sharer] = [await create(), await create()];
+    const rate = [{ limit: 10, periodMs: 1000, burst: 1, unit: 'tokens', defaultCost: 2 }];
+    const pairs = [
+      [owner, { rate }],
+      [sharer, { rateFrom: owner.name }],
+    ] as const;
+    for (const [queue, settings] of pairs) {
+      await node.v1('PATCH', `/topics/${queue.name}`, settings);
+      await queue.call('SetQueueAttributes', { Attributes: { VisibilityTimeout: '7' } });
+      await queue.call('TagQueue', { Tags: { team: 'shop' } });
+      expect(await node.v1('GET', `/topics/${queue.name}`)).toMatchObject({
+        settings: { ...settings, leaseMs: 7000 },
+      });
+    }
+    expect(await owner.error('DeleteQueue')).toMatch(/^InvalidParameterValue.*rateFrom/);
+  });
+
   it('is listed in pages by name, without topics whose names SQS forbids', async () => {
     for (const name of ['page-c', 'page-a', 'page-b', 'page-a.b'])
       await node.v1('PUT', `/topics/${name}`, {});

@@ -20,6 +20,11 @@ export interface Subject extends Backlog {
   readonly call: Call;
 }
 
+export interface ReadyJob {
+  readonly key?: string | undefined;
+  readonly sequence: number;
+}
+
 const setCommand = ({ topic }: Backlog, options: string): string =>
   `rrmq topic set ${shellWord(topic.name)} ${options}`;
 
@@ -57,7 +62,7 @@ export const findRecentLimit = ({ call: { node }, topic }: Backlog): LimitKind |
 /** Explains the pause or the limit that holds a ready job, if one does. */
 export function explainObstacle(
   subject: Backlog,
-  { key, sequence }: { readonly key?: string | undefined; readonly sequence: number },
+  { key, sequence }: ReadyJob,
 ): Diagnosis | undefined {
   const { obstacles } = subject.call.node.queue;
   const explainOwnKey = (recent?: LimitKind): Diagnosis | undefined => {

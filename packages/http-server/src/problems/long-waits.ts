@@ -1,9 +1,9 @@
 // Applies the rule for jobs that have been ready for too long. See `docs/internals/problems.md`.
 import { type Diagnosis, durationText } from '@rrmq/contract/internal';
-import { type LongestWait, toWallTime } from '@rrmq/queue/internal';
+import { toWallTime } from '@rrmq/queue/internal';
 import { findJobId } from '../json/job-ids.ts';
 import { quote } from '../replies/error-text.ts';
-import { explainObstacle } from './backlog.ts';
+import { type ReadyJob, explainObstacle } from './backlog.ts';
 import type { Examined, Finding } from './finding.ts';
 import { type Tense, fix, raiseThreshold } from './problem-fields.ts';
 import { getAlerts } from './topic-alerts.ts';
@@ -58,7 +58,7 @@ export function findLongWait(examined: Examined): Finding | undefined {
 /** Names the pause, key or limit that holds a job. Without `mayRead`, it reveals no key. It names no other topic. */
 function explainWait(
   { node, topic, stats }: Examined,
-  job: LongestWait,
+  job: ReadyJob,
   mayRead: boolean,
 ): Omit<Diagnosis, 'cause'> {
   const may = (_access: unknown, name: string | undefined): boolean =>

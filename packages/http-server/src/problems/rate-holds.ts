@@ -99,7 +99,7 @@ function findWait(
   if (next !== undefined) return { ...next, job: 'next' };
   if (receives.waitingFor(name) === 0) return undefined;
   // A topic keeps its turn until its next job fits, even if the jobs of other topics would fit now.
-  for (const other of [owner, ...rates.sharers(owner)]) {
+  for (const other of receives.isTurnBlocked(name) ? [owner, ...rates.sharers(owner)] : []) {
     if (other === name || receives.waitingFor(other) === 0) continue;
     const hold = queue.stats(other)?.ready ? rates.findHold(other, now) : undefined;
     if (hold !== undefined) return { ...hold, job: 'other-topic' };

@@ -18,7 +18,7 @@ type Given<Value> = Value | 'none' | 'default';
 
 /** Command-line options for rate limits and per-key limits, which depend on each other. */
 export interface LimitOptions {
-  readonly rate?: Given<readonly TopicRateBody[]>;
+  readonly rate?: Given<TopicRateBody[]>;
   readonly rateFrom?: string;
   readonly burst?: Given<number>;
   readonly keyConcurrency?: Given<number>;
@@ -53,7 +53,10 @@ function checkBounds(rate: Omit<Rate, 'burst'>): Omit<Rate, 'burst'> {
 }
 
 /** Parses one `--rate` option and appends it to the rates collected so far. The node checks the rates with a unit. */
-export function collectRates(text: string, before?: LimitOptions['rate']): LimitOptions['rate'] {
+export function collectRates(
+  text: string,
+  before?: Given<TopicRateBody[]>,
+): Given<TopicRateBody[]> {
   const isKeyword = text === 'none' || text === 'default';
   if (typeof before === 'string' || (isKeyword && before !== undefined))
     throw new InvalidArgumentError('"none" and "default" cannot be combined with another --rate.');
