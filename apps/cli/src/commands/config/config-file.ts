@@ -1,5 +1,10 @@
 import { isJson } from '../../message-content.ts';
-import { scheduleNameSchema, topicNameSchema, v1Endpoints } from '../../schemas.late.ts';
+import {
+  innermostIssue,
+  scheduleNameSchema,
+  topicNameSchema,
+  v1Endpoints,
+} from '../../schemas.late.ts';
 import { asSentence } from '../../terminal/text.ts';
 import { JSON_TYPE, scheduleFields, subscriptionFields, topicFields } from './canonical.ts';
 import { type Entry, entryOf, jsonOf, offsetAt, parseFile, plainOf } from './document.ts';
@@ -11,7 +16,9 @@ import { InvalidFile, type Problem, type SourceFile } from './source-file.ts';
 interface Schema<Output> {
   safeParse(value: unknown): {
     readonly data?: Output;
-    readonly error?: { readonly issues: readonly { path: PropertyKey[]; message: string }[] };
+    readonly error?: {
+      readonly issues: readonly NonNullable<Parameters<typeof innermostIssue>[0]>[];
+    };
   };
 }
 
@@ -119,7 +126,8 @@ export class ConfigFile {
     const { data, error } = schema.safeParse(value);
     // A value can fail several checks that have the same message.
     const texts = new Set<string>();
-    for (const { path, message } of error?.issues ?? []) {
+    for (const issue of error?.issues ?? []) {
+      const { path, message } = innermostIssue(issue) ?? issue;
       const text = message.startsWith('the ')
         ? asSentence(message)
         : `${path.join('.') || subject} ${message}.`;
