@@ -69,6 +69,28 @@ describe('advance', () => {
     ]);
   });
 
+  it('gives the topics that share a rate their turns, each at its exact time', async () => {
+    await using test = await startFrozen();
+    const { client, jobs, queue } = test;
+    const rate = { limit: 100, periodMs: MINUTE, unit: 'tokens', defaultCost: 100 };
+    await client.topics.put('jobs', { rate: [rate] });
+    await client.topics.put('other', { rateFrom: 'jobs' });
+    const other = client.topic('other');
+    for (const body of ['a', 'c', 'e']) await jobs.publish(body);
+    for (const body of ['b', 'd']) await other.publish(body);
+    jobs.consume(test.record);
+    await queue.idle(PATIENT);
+    other.consume(test.record);
+    await queue.advance(HOUR, PATIENT);
+    expect(test.seen).toEqual([
+      ['a', 0],
+      ['c', MINUTE],
+      ['b', 2 * MINUTE],
+      ['e', 3 * MINUTE],
+      ['d', 4 * MINUTE],
+    ]);
+  });
+
   it('expires TTLs and publishes every run to a topic that has no consumer', async () => {
     await using test = await startFrozen();
     const { client, jobs, queue } = test;
