@@ -5,8 +5,7 @@
  * The topics of one owner wait in a line. The first one keeps its turn until its next job fits, so that small jobs cannot
  * starve a large one. A line has one receive command in flight at a time, because only its result shows what is left.
  */
-import type { BatchChoice, QueueView } from '../views/queue-view.ts';
-import type { NextStart, RateTurnsView } from '../views/rates-view.ts';
+import type { BatchChoice, NextStart, QueueView, RateTurnsView } from '../views/queue-view.ts';
 import { DueTimers, type DueTimersOptions } from './due-timers.ts';
 import { type BatchTerms, type FillingBatches, NEXT_BATCH } from './filling-batches.ts';
 

@@ -16,14 +16,8 @@ import {
 import { allowsAt, drained } from '../state/limits/rate.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { type Topic, countUnlimited } from '../state/topics/topic.ts';
-import type { BatchChoice } from '../views/queue-view.ts';
-import type {
-  HoldingRate,
-  NextStart,
-  RateHold,
-  RateUsage,
-  RatesView,
-} from '../views/rates-view.ts';
+import type { BatchChoice, NextStart } from '../views/queue-view.ts';
+import type { HoldingRate, RateHold, RateUsage, RatesView } from '../views/rates-view.ts';
 
 const DEFAULT_JOB: PricedJob = { cost: undefined, isFree: false };
 
@@ -78,15 +72,13 @@ export const findNextHold = (topic: Topic, now: number): RateHold | undefined =>
 function findHold(topic: Topic, job: PricedJob, now: number): RateHold | undefined {
   const owner = topic.findRateOwner();
   const pausedUntil = findPause(owner, now);
-  let hold: RateHold = {
-    owner: owner.name,
+  let longest: Pick<RateHold, 'startsAt' | 'rate'> = {
     startsAt: pausedUntil ?? now,
-    pausedUntil,
     rate: undefined,
   };
-  for (const { startsAt, rate } of listWaits(owner, job, now))
-    if (startsAt > hold.startsAt) hold = { ...hold, startsAt, rate };
-  return hold.startsAt > now ? hold : undefined;
+  for (const wait of listWaits(owner, job, now))
+    if (wait.startsAt > longest.startsAt) longest = wait;
+  return longest.startsAt > now ? { owner: owner.name, pausedUntil, ...longest } : undefined;
 }
 
 function listWaits(owner: Topic, job: PricedJob, now: number) {

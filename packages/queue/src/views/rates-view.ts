@@ -2,7 +2,6 @@ import type { Cost } from '../message/cost.ts';
 import type { Refused } from '../results/result.ts';
 import type { TopicRate } from '../settings/limit-settings.ts';
 import type { TopicSettings } from '../settings/topic-settings.ts';
-import type { BatchChoice } from './queue-view.ts';
 
 /** Describes the rates of topics in all their forms. All times are log times, and `now` is the current one. */
 export interface RatesView {
@@ -49,20 +48,4 @@ export interface HoldingRate extends TopicRate {
   readonly cost: number;
   /** `limit` means that the job does not fit the last period's usage. `pacing` means that starts are spread evenly. */
   readonly by: 'limit' | 'pacing';
-}
-
-/** What the leader needs to let the topics of one owner take turns. */
-export interface RateTurnsView {
-  /** Returns the owner of a topic that takes turns. A topic with a single `rate` of its own does so only if it is shared. */
-  findTurnOwner(topic: string): string | undefined;
-  /** Returns when the rates let a topic start a batch or its next job, or `undefined` if it has none to deliver. */
-  findNextStart(topic: string, choice: BatchChoice, now: number): NextStart | undefined;
-}
-
-export interface NextStart {
-  readonly at: number;
-  /** If `at` has come, an estimate of how many jobs the topic can start, which is at least 1. */
-  readonly count: number;
-  /** An estimate of how many such jobs the rates allow in all topics together. */
-  readonly allowed: number;
 }

@@ -58,7 +58,7 @@ function lease(state: ReferenceState, topic: ReferenceTopic, command: Receive): 
     const mayBatch = retryInBatch && !topic.settings.keys?.byPriority;
     if (mayBatch && isSibling && topic.holders(key).length === 1) topic.batchKeys.add(key);
     left.bytes -= sizeOf(state, held);
-    grant(state, topic, held, { leaseMs, prefetched: prefetch === true, lane }, batch);
+    grant(state, topic, held, { leaseMs, prefetched: prefetch === true, lane, batch });
     leased.push(held);
   }
   if (leased.length > 0) stepOfReview(topic, at, leased.length);
@@ -96,8 +96,10 @@ export function grant(
   state: ReferenceState,
   topic: ReferenceTopic,
   held: ModelMessage,
-  terms: Pick<Lease, 'leaseMs' | 'prefetched' | 'lane'>,
-  batch?: ModelMessage[],
+  {
+    batch,
+    ...terms
+  }: Pick<Lease, 'leaseMs' | 'prefetched' | 'lane'> & { batch?: ModelMessage[] | undefined },
 ): void {
   const { at, gaps } = state;
   if (topic.owner.quota.pay(topic.describeStart(held, batch), at)) {

@@ -111,7 +111,7 @@ describeRules('the rates of a topic', (start) => {
   it('need cluster version 28', async () => {
     const t = await start({}, 27);
     const results = [t.update(OWNER), t.create('u', SHARER), t.publish(job('a', 1))];
-    expect(results).toEqual(Array(3).fill({ ok: false, code: 'malformed-command' }));
+    for (const result of results) expect(result).toEqual({ ok: false, code: 'malformed-command' });
   });
 });
 

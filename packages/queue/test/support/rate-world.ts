@@ -69,7 +69,7 @@ export class RateWorld {
   work(topic: string, options: WorkerOptions = {}): () => void {
     const {
       watches,
-      finish = (token): Settlement[] => [{ action: 'ack', token }],
+      finish = (token: Buffer): Settlement[] => [{ action: 'ack', token }],
       ...terms
     } = options;
     const { receives } = this.leader;

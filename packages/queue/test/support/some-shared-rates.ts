@@ -66,7 +66,7 @@ const withReports = (settle: readonly SettleStep[], draw: number): SettleStep[] 
 function withCosts<Value>(value: Value, next: () => number): Value {
   if (Array.isArray(value)) return value.map((each: unknown) => withCosts(each, next)) as Value;
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value;
-  const entries = Object.entries(value).map(([name, each]) => {
+  const entries = Object.entries(value).map(([name, each]: [string, unknown]) => {
     // The content of a change has no job fields.
     return [name, name === 'content' ? each : withCosts<unknown>(each, next)];
   });
