@@ -131,15 +131,10 @@ export {
   putTopicBodySchema,
   topicSchema,
 } from '../calls/topic-body.ts';
+export { type RateUsageBody, rateSchema } from '../topics/rate-schemas.ts';
 export {
-  type RateBody,
-  type RateUsageBody,
-  type TopicRateBody,
-  rateSchema,
-} from '../topics/rate-schemas.ts';
-export {
-  CALLS_UNIT,
   UNIT_RULE,
+  type TopicRateBody,
   costText,
   isPlainRate,
   isUnit,

@@ -16,7 +16,7 @@ import {
   RATE_LIMIT_MAX,
   RATE_PERIOD_MS_MAX,
 } from '../schemas/limits.ts';
-import { CALLS_UNIT } from './rates.ts';
+import { CALLS_UNIT, type TopicRateBody } from './rates.ts';
 
 const periodMs = [wholeNumber(1, RATE_PERIOD_MS_MAX), 'Length of the period.'] as const;
 
@@ -29,8 +29,6 @@ export const rateSchema = strictObject({
   periodMs,
   burst: [wholeNumber(1, BURST_MAX).exactOptional(), BURST],
 });
-
-export type RateBody = z.infer<typeof rateSchema>;
 
 export const topicRateFields = strictObject({
   limit: [
@@ -51,8 +49,6 @@ export const topicRateFields = strictObject({
     'Cost of a job whose `cost` lacks the unit. Every unit except `calls` requires it.',
   ],
 });
-
-export type TopicRateBody = z.infer<typeof topicRateFields>;
 
 type Conflict = readonly [field: string, message: string];
 

@@ -3,7 +3,15 @@
 import { UNIT_LENGTH_MAX } from '../schemas/limits.ts';
 import { durationText, readRate } from '../text/durations.ts';
 import { defaultBurst } from './delivery-limits.ts';
-import type { TopicRateBody } from './rate-schemas.ts';
+
+/** One of the rates of a topic, as `topicRateSchema` accepts it. */
+export interface TopicRateBody {
+  limit: number;
+  periodMs: number;
+  burst?: number;
+  unit?: string;
+  defaultCost?: number;
+}
 
 /** The unit that counts a job, or a whole batch by key, once. */
 export const CALLS_UNIT = 'calls';
