@@ -1,4 +1,3 @@
-import * as z from 'zod';
 import { byName, wholeNumber } from '../schemas/fields.ts';
 import { COST_MAX, RATES_MAX, UNIT_LENGTH_MAX } from '../schemas/limits.ts';
 import { UNIT_RULE, isUnit } from '../topics/rates.ts';
@@ -8,8 +7,6 @@ export const costSchema = byName(wholeNumber(0, COST_MAX), RATES_MAX, UNIT_LENGT
   (cost) => Object.keys(cost).every(isUnit),
   `must have units of ${UNIT_RULE}`,
 );
-
-export const unitSchema = z.string('must be a string').refine(isUnit, `must have ${UNIT_RULE}`);
 
 /** The cost of a message in a response. */
 export const costField = [

@@ -1,6 +1,5 @@
 // The schemas of rates in requests and responses.
 import * as z from 'zod';
-import { unitSchema } from '../messages/costs.ts';
 import {
   anyString,
   integer,
@@ -16,7 +15,7 @@ import {
   RATE_LIMIT_MAX,
   RATE_PERIOD_MS_MAX,
 } from '../schemas/limits.ts';
-import { CALLS_UNIT, type TopicRateBody } from './rates.ts';
+import { CALLS_UNIT, type TopicRateBody, UNIT_RULE, isUnit } from './rates.ts';
 
 const periodMs = [wholeNumber(1, RATE_PERIOD_MS_MAX), 'Length of the period.'] as const;
 
@@ -41,7 +40,7 @@ export const topicRateFields = strictObject({
     `${BURST} With a unit, the default is a tenth of \`limit\`, and no burst lets a period exceed the limit.`,
   ],
   unit: [
-    unitSchema.exactOptional(),
+    z.string('must be a string').refine(isUnit, `must have ${UNIT_RULE}`).exactOptional(),
     'What the rate counts, such as `tokens`. The unit `calls` counts a job or a whole batch by key once.',
   ],
   defaultCost: [
