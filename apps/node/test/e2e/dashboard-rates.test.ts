@@ -53,7 +53,6 @@ withBrowser('Shared rates in a browser', () => {
     await tab.sees('250,000 of 400,000 tokens');
     await tab.sees(/^by a handler until/);
     expect(await tab.accessibilityIssues()).toEqual([]);
-    await tab.page.screenshot({ path: '/tmp/srv_topic.png', fullPage: true }); // SHOT
     await tab.follow('model');
     await tab.sees(/rate 400,000 tokens per/);
     await visit('topics/summaries/messages/2-1');
@@ -74,12 +73,10 @@ withBrowser('Shared rates in a browser', () => {
     await tab.press('Settings');
     await tab.press('Add rate');
     await tab.enter({ 'Rate 3': '50 images/d', 'Default cost 3': '0' }, 'Topic limits');
-    await tab.page.screenshot({ path: '/tmp/srv_form.png' }); // SHOT
     await saveSettings();
     const images = { limit: 50, periodMs: 24 * HOUR_MS, burst: 5, unit: 'images', defaultCost: 0 };
     expect(await send('GET', 'topics/model')).toMatchObject({
       settings: { rate: [...RATES, images] },
     });
-    await tab.page.screenshot({ path: '/tmp/srv_owner.png', fullPage: true }); // SHOT
   });
 });
