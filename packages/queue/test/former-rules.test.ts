@@ -20,6 +20,7 @@ const OTHER_COMPARISONS = [
   'version-raiser.ts: version >= queue.supportedVersion)',
   'version-raiser.ts: version <= queue.version)',
   // These are versions of a topic's settings.
+  'costs.ts: version >= meter.version;',
   'rules.ts: version <= 1',
   'rules.ts: version > 1',
 ];
