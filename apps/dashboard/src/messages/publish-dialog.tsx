@@ -12,6 +12,7 @@ import {
 } from '../components/forms.tsx';
 import { countIn } from '../topics/counts.ts';
 import type { Message } from './content.ts';
+import { CostField, costOf } from './cost-field.tsx';
 import { DedupFields, readDedupFields } from './dedup-fields.tsx';
 import {
   MessageFields,
@@ -53,6 +54,7 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       priority: numberOf(form, 'priority'),
       delayMs: durationOf(form, 'delayMs'),
       ttlMs: durationOf(form, 'ttlMs'),
+      cost: costOf(form),
       ...overridesOf(form),
       ...readDedupFields(form),
     });
@@ -86,6 +88,7 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       </MessageFields>
       <div class="fields">
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
+        <CostField cost={original?.cost} />
       </div>
       <RetryFields original={original} />
       <DedupFields />

@@ -18,6 +18,7 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
+import { CostField, costOf } from '../messages/cost-field.tsx';
 import {
   MessageFields,
   TimingFields,
@@ -99,6 +100,7 @@ function ScheduledMessageFields({ message }: { message: Schedule['message'] | un
         </Field>
         <NumberField name="priority" label="Priority" placeholder="4" value={priority} />
         <TimingFields delayMs={delayMs} ttlMs={ttlMs} />
+        <CostField cost={message?.cost} />
       </MessageFields>
       <RetryFields original={message} />
     </fieldset>
@@ -113,6 +115,7 @@ async function encodeScheduled(form: FormData, original?: Schedule['message']): 
     priority: numberOf(form, 'priority'),
     delayMs: durationOf(form, 'delayMs'),
     ttlMs: durationOf(form, 'ttlMs'),
+    cost: costOf(form),
     ...overridesOf(form),
   });
 }

@@ -124,8 +124,6 @@ export {
 } from '../calls/tokens.ts';
 export {
   type PutTopicBody,
-  type RateBody,
-  rateSchema,
   type TopicBody,
   type TopicSettingsBody,
   type TopicStatsBody,
@@ -133,6 +131,19 @@ export {
   putTopicBodySchema,
   topicSchema,
 } from '../calls/topic-body.ts';
+export { type RateUsageBody, rateSchema } from '../topics/rate-schemas.ts';
+export {
+  UNIT_RULE,
+  type TopicRateBody,
+  costText,
+  isPlainRate,
+  isUnit,
+  listRates,
+  readCost,
+  readTopicRate,
+  topicRateText,
+  withoutDefaultBurst,
+} from '../topics/rates.ts';
 export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { countAnswered, describeAnswered, sumAnswered } from '../responses/answered-jobs.ts';
@@ -154,6 +165,7 @@ export {
   allMessageStates,
   describeIssue,
   findIssue,
+  innermostIssue,
   flowStates,
   messageStates,
   parseBody,
