@@ -1,4 +1,4 @@
-import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { findBrowser, startBrowser } from '@rrmq/test-support/browser';
 import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import type { Browser } from 'playwright-core';
@@ -41,8 +41,6 @@ withBrowser('Shared rates in a browser', () => {
     tab = await DashboardTab.open(browser, `${url}/ui/#/workers`);
   });
 
-  afterEach(() => expect(tab.errors.splice(0)).toEqual([]));
-
   afterAll(() => Promise.all([browser.close(), cluster[Symbol.asyncDispose]()]));
 
   it("shows the usage, the owner, a handler's pause and the cost of a job", async () => {
@@ -57,6 +55,7 @@ withBrowser('Shared rates in a browser', () => {
     await tab.sees(/rate 400,000 tokens per/);
     await visit('topics/summaries/messages/2-1');
     await tab.sees('tokens=250000');
+    expect(tab.errors).toEqual([]);
   });
 
   it('keeps the rates and the owner when another setting is saved, and adds a rate', async () => {

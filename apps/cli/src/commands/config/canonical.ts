@@ -53,7 +53,7 @@ function reduce(value: unknown, given: JsonSchema, defaults: unknown): unknown {
   const { properties } = schema;
   const names = properties ? Object.keys(properties) : Object.keys(value).toSorted(byCodeUnit);
   const presets = new Map(Object.entries(defaults ?? {}));
-  if (properties?.['burst']) presets.set('burst', defaultBurst(value as TopicRateBody));
+  if (properties?.['burst']) presets.set('burst', defaultBurst(value as Fields & TopicRateBody));
   const entries = names.flatMap((name) => {
     const preset: unknown = presets.get(name);
     const field = reduce(value[name], propertyOf(schema, name) ?? {}, preset);

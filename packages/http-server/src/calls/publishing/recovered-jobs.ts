@@ -1,6 +1,5 @@
 // Converts the field `recovered` of a message, and checks that the client may restore its origin.
 import type { NewMessageBody } from '@rrmq/contract/internal';
-import type { NewMessage } from '@rrmq/queue';
 import type { Recovery } from '@rrmq/queue/internal';
 import { forbidden } from '../../access/guard.ts';
 import type { ParsedMessage } from '../../json/retry-fields.ts';
