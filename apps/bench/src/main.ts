@@ -8,6 +8,9 @@ if (role === 'worker') {
 } else if (role === 'fleet-worker') {
   const { runFleetWorker } = await import('./fleet/fleet-worker.ts');
   await runFleetWorker(process.argv[3] ?? '');
+} else if (role === 'quota-worker') {
+  const { runQuotaWorker } = await import('./quota/quota-worker.ts');
+  runQuotaWorker(process.argv[3] ?? '');
 } else if (role === 'fan-out-program') {
   const { runFanOutProgram } = await import('./fan-out/application.ts');
   await runFanOutProgram(process.argv[3] ?? '');

@@ -155,6 +155,18 @@ const isLong = process.env['RRMQ_TEST_LONG'] === '1';
     expect(readdirSync(data)).toEqual([]);
   });
 
+  it('quota runs three topics against the mock provider', async () => {
+    const sizes = ['--period-seconds=1', '--periods=1', '--nodes=1', '--sdks=javascript'];
+    const { code, output } = await run([
+      'quota',
+      '--estimates=true',
+      ...sizes,
+      `--directory=${data}`,
+    ]);
+    expect(output).toMatch(/^true +[1-9][\d,]* +\d+ +[\d.]+ +[\d.]+ +[\d ]+$/m);
+    expect(code).toBe(0);
+  });
+
   it('batches drains a backlog in full batches', async () => {
     const sizes = ['--size=50', '--batches=10', '--rounds=1', '--warm-up-rounds=0', '--nodes=1'];
     const { code, output } = await run([

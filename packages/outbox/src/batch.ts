@@ -49,8 +49,10 @@ function parseMessage(row: Row): NewMessage {
   const {
     topic: _,
     bodyBase64,
-    ...message
+    ...fields
   } = parseExact(row.message) as NewMessage & { topic: string; bodyBase64?: string };
+  // The row is committed, so the cluster must not refuse it for its cost.
+  const message = fields.cost === undefined ? fields : { ...fields, checkCost: false };
   return bodyBase64 === undefined
     ? message
     : { ...message, body: Buffer.from(bodyBase64, 'base64') };

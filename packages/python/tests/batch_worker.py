@@ -42,7 +42,7 @@ def ask(worker: int, jobs: Sequence[Any]) -> Future[Json]:
             "id": job.id,
             "body": job.body,
             "key": job.key,
-            "deliveries": job._delivery.fields.get("deliveries", 1),
+            "deliveries": job.deliveries,
         }
         for job in jobs
     ]
@@ -54,6 +54,8 @@ def settle(jobs: Sequence[Any], plan: Json) -> list[Any]:
     """Returns the unsettled jobs."""
     methods = plan.get("settle", {})
     for job in jobs:
+        if cost := plan.get("cost"):
+            job.report_cost(cost)
         if method := methods.get(job.id):
             getattr(job, method)(*(["result"] if method == "ack" else []))
     return [job for job in jobs if job.id not in methods]
@@ -73,6 +75,7 @@ def end(ending: str, jobs: list[Any]) -> object:
         "throws-retry": rrmq.RetryLater(600, "The batch failed."),
         "throws-snooze": rrmq.Snooze(600),
         "throws-key-snooze": rrmq.Snooze(600, scope="key"),
+        "throws-topic-snooze": rrmq.Snooze(600, scope="topic"),
     }
     if ending == "returns-an-ack":
         return [job.ack() if job is jobs[-1] else None for job in jobs]

@@ -120,6 +120,20 @@ def assert_times_in_order(result: Any) -> None:
     assert result.enqueued_at <= result.started_at <= result.last_attempted_at <= result.finished_at
 
 
+def test_only_a_direct_publish_is_refused_for_its_cost(app: App) -> None:
+    app.configure(TOPIC={"rate": rrmq.Rate(5, period=3600, unit="tokens", default_cost=1)})
+    summarize, topic = app.tasks.summarize, app.backend.get_topic()
+    summarize.enqueue("abc")
+    with pytest.raises(rrmq.RrmqError) as caught:
+        summarize.enqueue("too long")
+    assert caught.value.code == "cost-above-limit"
+    with transaction.atomic(using="orders"):
+        summarize.enqueue("too long")
+        enqueue_on_commit(summarize, "far too long")
+        publish_on_commit(topic, None, cost={"tokens": 20}, using="orders")
+    assert [each.cost for each in topic.peek()] == [{"tokens": amount} for amount in (3, 8, 12, 20)]
+
+
 @pytest.mark.parametrize("name", ["echo", "echo_async"])
 def test_a_task_is_enqueued_before_any_worker_and_then_runs(app: App, name: str) -> None:
     echo, seen = getattr(app.tasks, name), app.record_signals()

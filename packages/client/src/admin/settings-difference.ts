@@ -14,10 +14,20 @@ export function listDifferences(defined: object, actual: unknown, prefix = ''): 
     // The names of tags can contain dots, so the path is only for display.
     const shown: unknown = Reflect.get(Object(actual), name);
     const found = path === ON_IF_OMITTED ? (shown ?? true) : shown;
+    if (path === 'rate' && wanted && found) {
+      // One rate and an array of one are the same setting, but a further rate is a difference.
+      const [rates, others] = [[wanted].flat(), [found].flat()];
+      if (rates.length !== others.length) return describe(path, wanted, found);
+      if (Array.isArray(wanted) || Array.isArray(found))
+        return listDifferences(rates, others, 'rate.');
+    }
     if (typeof wanted === 'object' && wanted !== null)
       return listDifferences(wanted, found, `${path}.`);
     const isOff = OFF.has(found) && (OFF.has(wanted) || (wanted === 0 && OFF_AT_ZERO.has(path)));
     if (wanted === undefined || wanted === found || isOff) return [];
-    return `${path} is ${JSON.stringify(found) ?? 'not set'} instead of ${JSON.stringify(wanted)}`;
+    return describe(path, wanted, found);
   });
 }
+
+const describe = (path: string, wanted: unknown, found: unknown): string =>
+  `${path} is ${JSON.stringify(found) ?? 'not set'} instead of ${JSON.stringify(wanted)}`;

@@ -128,13 +128,14 @@ export const stepOptions = listNames('step');
 export const settingNames: readonly string[] = [
   ...new Set(topicSettings.map(({ path }) => path.replace(/\..*/, ''))),
 ];
-const settingPaths = topicSettings.flatMap((setting) =>
-  setting.kind === 'rate'
-    ? Object.keys(rateSchema.shape)
-        .map((name) => `${setting.path}.${name}`)
-        .concat(setting.path)
-    : setting.path,
-);
+const settingPaths = topicSettings.flatMap(({ kind, path }) => {
+  if (kind !== 'rate' && kind !== 'rates') return path;
+  const names = [
+    ...Object.keys(rateSchema.shape),
+    ...(kind === 'rates' ? ['unit', 'defaultCost'] : []),
+  ];
+  return [...names.map((name) => `${path}.${name}`), path];
+});
 /** The fields of each setting that is an object, by the path of that setting. */
 export const settingGroups: Readonly<Record<string, Record<string, true>>> = (() => {
   const groups: Record<string, Record<string, true>> = {};

@@ -35,21 +35,26 @@ export type TopicTarget = string | TopicObject;
 interface Targets {
   readonly deadLetterTo?: unknown;
   readonly copyDeadTo?: unknown;
+  readonly rateFrom?: unknown;
 }
 
 /** Topic settings in which a target topic can also be a definition or a handle. */
-export type WithTargets<Settings extends Targets> = Omit<
-  Settings,
-  'deadLetterTo' | 'copyDeadTo'
-> & {
+export type WithTargets<Settings extends Targets> = Omit<Settings, keyof Targets> & {
+  readonly rateFrom?: Settings['rateFrom'] | TopicTarget;
   readonly copyDeadTo?: Settings['copyDeadTo'] | { readonly topic: TopicTarget };
   readonly deadLetterTo?:
     | Settings['deadLetterTo']
     | { readonly topic: TopicTarget; readonly restartTtl?: boolean | undefined };
 };
 
-/** The settings that name another topic. */
-export const TARGET_SETTINGS = ['deadLetterTo', 'copyDeadTo'] as const;
+/** The settings that name another topic in their field `topic`. */
+const TARGET_SETTINGS = ['deadLetterTo', 'copyDeadTo'] as const;
+
+/** Returns the topics that must exist before a topic can have these settings. */
+export const listTargets = (settings: DefinedSettings): TopicTarget[] =>
+  [...TARGET_SETTINGS.map((name) => settings[name]?.topic), settings.rateFrom].flatMap(
+    (target) => target ?? [],
+  );
 
 export type DefinedSettings = WithTargets<PutTopicBody>;
 
@@ -142,7 +147,8 @@ export function checkSettings(subject: string, settings: object, rules: OptionRu
   for (const [path, known] of Object.entries(settingGroups)) {
     let group: unknown = settings;
     for (const name of path.split('.')) group = Reflect.get(Object(group), name);
-    if (isObject(group)) checkOptions(`The setting ${path}`, group, { known });
+    for (const each of [group].flat())
+      if (isObject(each)) checkOptions(`The setting ${path}`, each, { known });
   }
 }
 
@@ -164,14 +170,16 @@ export function definedSettings(
   return isTopicObject(target) ? { ...target[SETTINGS], ...overrides } : overrides;
 }
 
-/** Replaces a definition or a handle in `deadLetterTo` and `copyDeadTo` with its name. */
+/** Replaces a definition or a handle in `deadLetterTo`, `copyDeadTo` and `rateFrom` with its name. */
 export function resolveTargets<Settings extends Targets>(
   settings: WithTargets<Settings>,
 ): Settings {
-  const resolved = TARGET_SETTINGS.flatMap((setting) => {
+  const resolved = TARGET_SETTINGS.flatMap((setting): [string, unknown][] => {
     const to = (settings as DefinedSettings | null)?.[setting];
-    return isTopicObject(to?.topic) ? [[setting, { ...to, topic: to.topic.name }] as const] : [];
+    return isTopicObject(to?.topic) ? [[setting, { ...to, topic: to.topic.name }]] : [];
   });
+  const owner = (settings as DefinedSettings | null)?.rateFrom;
+  if (isTopicObject(owner)) resolved.push(['rateFrom', owner.name]);
   return (
     resolved.length === 0 ? settings : { ...settings, ...Object.fromEntries(resolved) }
   ) as Settings;

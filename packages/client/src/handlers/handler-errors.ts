@@ -52,16 +52,17 @@ export class UnfinishedWork extends Reject {}
 
 /**
  * Throw this from a handler to run the message again after `delayMs`, without counting a failure. With
- * `{ scope: 'key' }`, no job with the message's key starts in that time, on any worker of the topic.
+ * `{ scope: 'key' }`, no job with the message's key starts in that time, on any worker of the topic. With
+ * `{ scope: 'topic' }`, no job starts in the topic, or in any topic that shares its rates.
  */
 export class Snooze extends Error {
   override readonly name = 'Snooze';
   /** Delay before the message can be received again, in milliseconds. */
   readonly delayMs: number;
-  readonly scope: 'job' | 'key';
+  readonly scope: 'job' | 'key' | 'topic';
 
   /** @throws {RangeError} if `delayMs` is not a number, or is a point in time instead of a delay. */
-  constructor(delayMs: number, options?: { readonly scope?: 'job' | 'key' | undefined }) {
+  constructor(delayMs: number, options?: { readonly scope?: Snooze['scope'] | undefined }) {
     super(`The handler postponed the job by ${delayMs} ms.`);
     checkScope('Snooze', options?.scope);
     this.scope = options?.scope ?? 'job';

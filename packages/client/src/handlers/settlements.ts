@@ -25,14 +25,17 @@ interface Ack<Owner> {
   readonly recall: ((token: string) => Owner | undefined) | undefined;
 }
 
+/** The lists of a settle request whose items store a value without ending the delivery. */
+export type ReportKind = 'progress' | 'costs';
+
 /** One settlement. `kind` names a list in the settle request, and `item` is the value to add to that list. */
 export type SettlementOf<Owner> = (
   | Ack<Owner>
-  | { readonly kind: 'progress'; readonly item: string; readonly read: () => string }
+  | { readonly kind: ReportKind; readonly item: string; readonly read: () => string }
   | { readonly kind: 'nack'; readonly item: Timed & Explained }
   | {
       readonly kind: 'release';
-      readonly item: string | (Required<Timed> & { readonly scope?: 'key' });
+      readonly item: string | (Required<Timed> & { readonly scope?: 'key' | 'topic' });
     }
   | { readonly kind: 'reject'; readonly item: Explained }
   | {
@@ -67,26 +70,33 @@ export interface LeaseOf<Owner> {
   recall: Ack<Owner>['recall'];
 }
 
+const pausesOthers = (scope: unknown): scope is 'key' | 'topic' =>
+  scope === 'key' || scope === 'topic';
+
 /** Returns the settlement that releases a delivery. Without a delay, it has the short form. */
 export const releaseOf = (token: string, delayMs = 0, scope?: unknown): SettlementOf<never> => ({
   kind: 'release',
   item:
     roundDelay(delayMs) === 0
       ? token
-      : { token, delayMs: roundDelay(delayMs), ...(scope === 'key' && { scope }) },
+      : { token, delayMs: roundDelay(delayMs), ...(pausesOthers(scope) && { scope }) },
 });
 
-/** Refuses a misspelled scope, which would leave the other jobs of the key running. */
+/** Refuses a misspelled scope, which would leave the other jobs running. */
 export function checkScope(method: string, scope: unknown): void {
-  if (scope === undefined || scope === 'job' || scope === 'key') return;
-  throw new RangeError(`The scope of ${method} must be 'job' or 'key'.`);
+  if (scope === undefined || scope === 'job' || pausesOthers(scope)) return;
+  throw new RangeError(`The scope of ${method} must be 'job', 'key' or 'topic'.`);
 }
 
 /**
  * Returns whether a settlement can make a node or a proxy refuse its whole request. Follow-up
  * messages can need a scope that the token lacks, and a large result can exceed a proxy's limit.
+ * A cluster without shared rates refuses a cost report and the scope `topic`.
  */
 export function isRisky(settlement: SettlementOf<unknown>): boolean {
-  const payload = settlement.kind === 'ack' ? settlement.payload : undefined;
+  const { kind, item } = settlement;
+  if (kind === 'release') return typeof item !== 'string' && item.scope === 'topic';
+  if (kind !== 'ack') return kind === 'costs';
+  const { payload } = settlement;
   return payload !== undefined && (payload.topics.length > 0 || payload.hasLargeResult);
 }

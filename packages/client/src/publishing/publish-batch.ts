@@ -31,6 +31,7 @@ const SINGLE_PUBLISH_ERRORS: ReadonlySet<string> = new Set<RrmqErrorCode>([
   'malformed-json',
   'member-outdated',
   'message-too-large',
+  'cost-above-limit',
   'topic-full',
 ]);
 

@@ -4,6 +4,7 @@ import { invalidCall } from '../common/error.ts';
 import { parseExact } from '../common/exact-json.ts';
 import { SCHEMA, type TopicTarget, isTopicObject, topicName } from '../common/topic-definition.ts';
 import type { JobParts } from '../handlers/job.ts';
+import { encodeCost } from '../messages/cost.ts';
 import { encodeInline } from '../messages/detached-bodies.ts';
 import {
   type MessageFields,
@@ -47,7 +48,7 @@ export class ChildList {
     target: TopicTarget,
     bodies: readonly unknown[],
     fields: MessageFields,
-    identity: CallManyOptions['identity'],
+    { identity, cost }: Pick<CallManyOptions, 'identity' | 'cost'>,
   ) {
     if (!Array.isArray(bodies))
       throw wrongCall('job.callMany', 'an array of bodies', 'stepName, topic, [body, body]');
@@ -68,7 +69,12 @@ export class ChildList {
         message.detached[0]?.bytes.length ?? utf8Length(message.text) - '{"body":}'.length;
       this.#largestBytes = Math.max(this.#largestBytes, bytes);
       const json = encodeInline(message);
-      this.#messages.push(json);
+      const own = typeof cost === 'function' ? cost(body, index) : cost;
+      this.#messages.push(
+        own === undefined
+          ? json
+          : `${json.slice(0, -1)},"cost":${encodeCost(own, `The cost of bodies[${index}]`)}}`,
+      );
       const name = `identity(bodies[${index}])`;
       const value = identity?.(body, index);
       const digest = digestMessage(identity ? encodeInline(encodeMessage(value, {}, name)) : json);

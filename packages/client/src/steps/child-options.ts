@@ -1,5 +1,6 @@
 import { invalidCall } from '../common/error.ts';
 import { listTraceAttributes } from '../common/tracing.ts';
+import type { Cost } from '../messages/cost.ts';
 import type { MessageFields } from '../messages/message-codec.ts';
 import { isPlain } from '../transport/body-json.ts';
 
@@ -13,7 +14,9 @@ export interface ChildOptions extends Omit<MessageFields, 'dedupUntil' | 'onDupl
 }
 
 /** The options of `job.callMany`, which apply to every child. */
-export interface CallManyOptions<Body = unknown> extends Omit<ChildOptions, 'dedupId'> {
+export interface CallManyOptions<Body = unknown> extends Omit<ChildOptions, 'dedupId' | 'cost'> {
+  /** The estimated cost of every child, or a function that returns the cost of one body. */
+  readonly cost?: Cost | ((body: Body, index: number) => Cost | undefined) | undefined;
   /**
    * Returns the JSON value, such as an ID, by which a resumed handler finds the child of a body.
    * Use it if the bodies contain a timestamp or a signed URL. Other bodies must get other values.

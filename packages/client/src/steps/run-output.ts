@@ -1,4 +1,5 @@
 import { invalidCall } from '../common/error.ts';
+import type { Cost } from '../messages/cost.ts';
 import type { Emitter } from '../output/output-writer.ts';
 import { performance } from '../platform/timers.ts';
 import type { ExecutionHost } from './execution-host.ts';
@@ -13,7 +14,7 @@ import type { TurnScheduler } from './turn-scheduler.ts';
 /** How long a run holds its progress back for a finished sleep, which the handler may never call. */
 const SLEEP_HOLD_MS = 1000;
 
-/** Attributes the output of a run and holds its progress back, so that a replay repeats neither. */
+/** Attributes the output of a run and holds its reports back, so that a replay repeats neither. */
 export class RunOutput {
   readonly #host: ExecutionHost;
   readonly #calls: StepCalls;
@@ -24,6 +25,8 @@ export class RunOutput {
   readonly #startMs = performance.now();
   /** Sends the latest progress report, if `holdProgress` has postponed it. */
   #heldProgress: (() => void) | undefined;
+  /** The cost that an earlier run may have reported, or that waits for a new lease. */
+  #heldCost: Cost | undefined;
   #hasDroppedOutput = false;
 
   constructor(run: RunContext, dispatcher: RunDispatcher) {
@@ -94,13 +97,36 @@ export class RunOutput {
     return isHeld;
   }
 
-  /** Sends the postponed progress report, unless the run is still replaying. */
-  sendProgress(): void {
-    if (this.#heldProgress !== undefined && !this.#holdsProgress) this.#heldProgress();
+  /**
+   * Sends a cost, unless an earlier run may have reported it. A repeat would be charged again, so
+   * the handler's next call decides: if that call is recorded, an earlier run has passed this point.
+   */
+  reportCost(cost: Cost): void {
+    const mayRepeat = this.#host.hasSteps && this.#calls.scope === this.#calls.root;
+    if (!mayRepeat && !this.#lifecycle.isAway) return this.#sendCost(cost);
+    this.#heldCost = { ...this.#heldCost, ...cost };
+    return this.#turns.wake();
   }
 
-  dropProgress(): void {
-    this.#heldProgress = undefined;
+  /** Sends the held cost before the lease ends, unless recorded calls are still to come. */
+  flushCost(): void {
+    if (this.#heldCost === undefined || this.#lifecycle.isAway) return;
+    if (this.#link.journal === undefined || !this.#calls.isReplaying) this.#sendCost();
+  }
+
+  /** Sends the postponed reports, unless the run is still replaying. */
+  sendReports(): void {
+    if (this.#heldProgress !== undefined && !this.#holdsProgress) this.#heldProgress();
+    if (this.#heldCost !== undefined && !this.#calls.isEmpty) this.flushCost();
+  }
+
+  #sendCost(latest?: Cost): void {
+    this.#host.sendCost({ ...this.#heldCost, ...latest });
+    this.#heldCost = undefined;
+  }
+
+  dropReports(): void {
+    this.#heldProgress = this.#heldCost = undefined;
   }
 
   #findEmitter({ state, owner }: Scope): Emitter | undefined {

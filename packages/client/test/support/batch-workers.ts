@@ -39,6 +39,7 @@ const ENDINGS = {
   'throws-retry': () => fail(new RetryLater(DELAY_MS, FAILURE)),
   'throws-snooze': () => fail(new Snooze(DELAY_MS)),
   'throws-key-snooze': () => fail(new Snooze(DELAY_MS, { scope: 'key' })),
+  'throws-topic-snooze': () => fail(new Snooze(DELAY_MS, { scope: 'topic' })),
   'returns-error': () => new Error(FAILURE),
   'returns-failures': () => [undefined, new Reject(FAILURE)],
   'returns-nested-failures': () => [[undefined], [new Error(FAILURE)]],
@@ -100,6 +101,8 @@ export interface BatchedJob {
 
 /** What one call of a handler does, in this order. An ack has the result "result". */
 export interface Plan {
+  /** The cost that the handler reports for each job. */
+  readonly cost?: Record<string, number>;
   readonly settle?: Record<string, 'ack' | 'nack' | 'release' | 'reject'>;
   readonly workMs?: number;
   readonly ending?: Ending;
@@ -144,8 +147,9 @@ class LocalHost implements BatchHost {
 
   async start(topic: string, options: SharedOptions, planner: Planner): Promise<BatchWorker> {
     const handle = async (jobs: Delivery<number>[]): Promise<unknown> => {
-      const { settle = {}, workMs = 0, ending = 'returns' } = await planner(jobs);
+      const { cost, settle = {}, workMs = 0, ending = 'returns' } = await planner(jobs);
       for (const job of jobs) {
+        if (cost !== undefined) job.reportCost(cost);
         const method = settle[job.id];
         if (method === 'ack') void job.ack({ result: 'result' });
         else if (method !== undefined) void job[method]();

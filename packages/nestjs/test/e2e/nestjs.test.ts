@@ -95,6 +95,24 @@ describe('the NestJS module', () => {
     await expect(topic.publish('late')).rejects.toMatchObject({ code: 'closed' });
   });
 
+  it('creates the owner of shared rates first, and reports the cost of a job', async () => {
+    const rate = { limit: 1000, periodMs: 86_400_000, unit: 'tokens', defaultCost: 10 };
+    const model = defineTopic('model', { settings: { rate } });
+    const prompts = defineTopic('prompts', { settings: { ...settings, rateFrom: model } });
+    @Processor(prompts)
+    class Worker {
+      process(job: JobOf<typeof prompts>): unknown {
+        job.reportCost({ tokens: 7 });
+        return job.cost;
+      }
+    }
+    const app = await start([Worker]);
+    const cost = { tokens: 50 };
+    expect(await client.topic(prompts).publishAndWait('text', { cost })).toEqual(cost);
+    expect((await client.topics.get(model)).rateUsage?.rates).toMatchObject([{ used: 7 }]);
+    await app.close();
+  });
+
   it('subscribes to an Observable, and unsubscribes when the job is aborted', async () => {
     const observed = defineTopic('observed', { settings: { ...settings, maxFailures: 1 } });
     let isUnsubscribed = false;

@@ -51,4 +51,25 @@ describe('without a database', () => {
       1,
     ]);
   });
+
+  it('publishes a job whose cost exceeds the limit of its topic', async () => {
+    await using postgres = await startPostgres();
+    await using embedded = await startConnected();
+    const { client } = embedded;
+    const rate = { limit: 100, periodMs: 60_000, unit: 'tokens', defaultCost: 1 };
+    await client.topics.ensure('jobs', { rate });
+    await postgres.pool.query(CREATE_TABLE_SQL);
+    const session = await postgres.pool.connect();
+    await session.query('BEGIN');
+    await enqueue(session, 'jobs', 'large', { cost: { tokens: 101 } });
+    await session.query('COMMIT');
+    session.release();
+
+    const relay = await startRelay({ client, database: postgres.pool });
+    const job = await until('the job is published', async () =>
+      (await client.topic('jobs').receive({ waitMs: 100 })).at(0),
+    );
+    await relay.stop();
+    expect(job.cost).toEqual({ tokens: 101 });
+  });
 });

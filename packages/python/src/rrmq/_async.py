@@ -275,7 +275,8 @@ def connect_async(urls: str | Sequence[str], **options: Unpack[ClientOptions]) -
     """Creates a client from a list or a comma-separated string of node URLs. It connects on first use.
 
     Await every method except `client.topic`, `topic.start`, `topic.start_batch`, `job.with_policy`,
-    `job.emit`, `job.progress`, `job.publish`, `worker.resume`, `worker.set_concurrency`, and those that
-    settle a job of a batch. Use `async for` with `topic.peek`, `topic.output` and `job.signals`.
+    `job.emit`, `job.progress`, `job.report_cost`, `job.publish`, `worker.resume`, `worker.set_concurrency`,
+    and those that settle a job of a batch. Use `async for` with `topic.peek`, `topic.output` and
+    `job.signals`.
     """
     return AsyncClient(Transport(urls, options))

@@ -72,14 +72,15 @@ class RetryLater(Exception):
 class Snooze(Exception):
     """Runs the job again after `delay`, without counting a failure.
 
-    With `scope="key"`, no job with this job's key starts in that time, on any worker of the topic.
+    With `scope="key"`, no job with this job's key starts in that time, on any worker of the topic. With
+    `scope="topic"`, no job starts in the topic, or in any topic that shares its rates.
     """
 
-    scope: Literal["job", "key"] = "job"
+    scope: Literal["job", "key", "topic"] = "job"
 
-    def __init__(self, delay: Duration, *, scope: Literal["job", "key"] = "job") -> None:
+    def __init__(self, delay: Duration, *, scope: Literal["job", "key", "topic"] = "job") -> None:
         super().__init__(delay)
-        if scope not in ("job", "key"):
-            raise ValueError(f'The scope of Snooze must be "job" or "key", but it is {scope!r}.')
+        if scope not in ("job", "key", "topic"):
+            raise ValueError(f'The scope of Snooze must be "job", "key" or "topic", but it is {scope!r}.')
         self.scope = scope
         self.delay_ms = to_ms(delay)

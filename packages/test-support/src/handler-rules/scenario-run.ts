@@ -190,12 +190,15 @@ export class ScenarioRun {
 
   async #createTopics(): Promise<void> {
     const all = [...Object.entries(this.#scenario.topics), ['main', this.#scenario] as const];
-    for (const [name, { settings }] of all) {
+    const isSharing = ([, { settings }]: (typeof all)[number]) =>
+      Number('rateFrom' in { ...settings });
+    for (const [name, { settings }] of all.toSorted((a, b) => isSharing(a) - isSharing(b))) {
       const target = settings?.deadLetterTo?.topic;
       await this.#client.topics.create(this.#prefix + name, {
         ...SETTINGS,
         ...settings,
         ...(target !== undefined && { deadLetterTo: { topic: this.#prefix + target } }),
+        ...(settings?.rateFrom && { rateFrom: this.#prefix + settings.rateFrom }),
       });
     }
   }
@@ -314,6 +317,11 @@ export class ScenarioRun {
         'the lease changes',
         async () => (await this.#readLeaseHours()) === action.untilLeaseHours,
       );
+    if ('untilPaused' in action)
+      return until('the rates are paused', async () => {
+        const { rateUsage } = await topics.get(this.#topic('main'));
+        return rateUsage?.pausedUntil !== undefined;
+      });
     if ('allowMs' in action) return sleep(action.allowMs);
     return this.#check(action.expect, 'sync');
   }
@@ -327,6 +335,8 @@ export class ScenarioRun {
       leaseHours,
       backoffHours,
       receivedBytes,
+      used,
+      pausedHours,
       output,
       outputLog,
       ...wanted
@@ -342,6 +352,7 @@ export class ScenarioRun {
       const { steps } = await this.#waitFor({ job });
       compare('backoff', countHoursUntil(steps.at(-1)?.until), backoffHours);
     }
+    if ((used ?? pausedHours) !== undefined) await this.#checkRates(expectation);
     const { bytes } = this.#workers.proxy;
     if (receivedBytes !== undefined && (bytes < receivedBytes[0] || bytes > receivedBytes[1]))
       throw new Error(`The worker received ${bytes} bytes.`);
@@ -351,6 +362,14 @@ export class ScenarioRun {
     const isWoken =
       command === 'finish-stop' && reached?.state === 'waiting' && status.state === 'ready';
     compare('status', project({ ...status, ...(isWoken && { state: 'waiting' }) }, wanted), wanted);
+  }
+
+  async #checkRates({ used, pausedHours }: Expectation): Promise<void> {
+    const { rateUsage } = await this.#client.topics.get(this.#topic('main'));
+    const find = (unit: string) => rateUsage?.rates.find((rate) => rate.unit === unit)?.used;
+    if (used !== undefined) compare('usage', mapKeys(used, find), used);
+    if (pausedHours !== undefined)
+      compare('pause', countHoursUntil(rateUsage?.pausedUntil), pausedHours);
   }
 
   /** Fails if an engine has abandoned the job, which the expiry of its lease would otherwise conceal. */

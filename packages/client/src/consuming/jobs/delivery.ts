@@ -17,6 +17,7 @@ import {
   updateJob,
 } from '../../handlers/job.ts';
 import { type SettlementOf, checkScope, releaseOf } from '../../handlers/settlements.ts';
+import type { Cost } from '../../messages/cost.ts';
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { encodeResult } from '../../messages/json-value.ts';
 import type { MessageFields } from '../../messages/message-codec.ts';
@@ -77,6 +78,7 @@ export interface DeliveryRecord {
   requireExecution(): Execution;
   emit(value: unknown): void;
   progress(value: unknown): Promise<void>;
+  reportCost(cost: Cost): void;
   ack(content?: AckContent): Promise<void>;
   /** Sends a settlement. A suspended job is resumed first, which gives it a new lease token. `isRetry` first reopens a failed step. */
   settle(create: (token: string) => SettlementOf<never>, isRetry?: boolean): Promise<void>;
@@ -141,6 +143,8 @@ export class Delivery<Body = unknown, Result = unknown> {
   readonly maxCrashes: number | undefined;
   /** The fields of the topic's `backoff` that the message overrides, if any. */
   readonly backoff: ReceivedMessage['backoff'];
+  /** The estimated cost that the job was published with, if any. */
+  readonly cost: Cost | undefined;
   readonly #record: DeliveryRecord;
   #binding: Binding | undefined;
 
@@ -187,6 +191,7 @@ export class Delivery<Body = unknown, Result = unknown> {
     this.flow = message.flow;
     this.maxFailures = message.maxFailures;
     this.backoff = message.backoff;
+    this.cost = message.cost;
     this.#record = record;
   }
 
@@ -422,6 +427,15 @@ export class Delivery<Body = unknown, Result = unknown> {
    */
   progress(value: unknown): Promise<void> {
     return this.#record.progress(value);
+  }
+
+  /**
+   * Replaces the estimate that this delivery was charged with its true total, such as `{ tokens: 712 }`. Omitted units stay
+   * as they are. The report is stored before the job is settled or suspended, and a resumed handler does not repeat it.
+   * This method never throws. Its errors go to the consumer's `onError`.
+   */
+  reportCost(cost: Cost): void {
+    this.#record.reportCost(cost);
   }
 
   /**

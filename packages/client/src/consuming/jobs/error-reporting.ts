@@ -72,7 +72,7 @@ export function warnOncePerError<Body>(warn: OnError<Body>): OnError<Body> {
 
 /** Emits the warning for a result, a progress value or output that could not be stored. */
 export function warnOfLostValue(topic: string, error: unknown, { id }: Delivery): void {
-  const text = `The result, progress or output of job ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
+  const text = `The result, progress, cost or output of job ${id} in topic ${JSON.stringify(topic)} was not stored. ${asSentence(reasonOf(error))}`;
   emitWarning(text, 'RRMQ_VALUE_NOT_STORED');
 }
 

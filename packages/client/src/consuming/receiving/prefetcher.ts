@@ -70,9 +70,10 @@ export class Prefetcher<Body> {
         reportSlots: () => carrier.reportSlots(),
         onDrained: onChange,
         onFailed: options.onFailed,
-        onKeyPause: (key) => {
+        onPause: (key) => {
           // The buffer skips the released jobs when it reaches them.
-          for (const record of buffer.records) if (record.job.key === key) leases.release(record);
+          for (const record of buffer.records)
+            if (key === undefined || record.job.key === key) leases.release(record);
         },
       },
     );

@@ -79,7 +79,8 @@ export class Surplus {
     // The receive requests report any lasting failure.
     const settings = await this.#parts.poller.receiver.fetchSettings().catch(() => undefined);
     if (settings === undefined) return true;
-    const { keys } = settings;
+    const { keys, rateFrom } = settings;
+    if (rateFrom !== undefined) return true;
     return [settings, keys, ...Object.values(keys?.exceptions ?? {})].some((each) => each?.rate);
   }
 }

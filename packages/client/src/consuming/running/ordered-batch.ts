@@ -177,7 +177,7 @@ const isGone = (record: JobRecord): boolean => record.settledAs === 'reject' || 
 
 /** Returns whether nothing can delay or refuse a job's ack. */
 function isPlainAck(record: JobRecord, held: PendingOutcome | undefined): boolean {
-  if (!isLeased(record) || (record.output ?? record.reporter) !== undefined) return false;
+  if (!isLeased(record) || record.output !== undefined || record.hasReports) return false;
   if (held === undefined) return record.staged === undefined;
   const { item } = held;
   return item?.kind === 'ack' && !isRisky(item) && item.payload?.validation === undefined;

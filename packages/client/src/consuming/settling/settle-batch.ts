@@ -25,13 +25,14 @@ export interface SettleWaiter {
 }
 
 /** The order in which a node applies settlements and returns their results. */
-const KINDS = ['progress', 'ack', 'nack', 'release', 'reject', 'extend'] as const;
+const KINDS = ['progress', 'costs', 'ack', 'nack', 'release', 'reject', 'extend'] as const;
 
 type Kind = SettleItem['kind'];
 type Ack = Extract<SettleItem, { readonly kind: 'ack' }>;
 
 const listsByKind = <Item>(): Record<Kind, Item[]> => ({
   progress: [],
+  costs: [],
   ack: [],
   nack: [],
   release: [],
@@ -159,9 +160,11 @@ export class SettleBatch {
   #listText(kind: Kind): string {
     if (kind === 'ack') return this.#acks.text;
     const items = this.#items[kind];
-    if (kind !== 'progress') return JSON.stringify(items.map(({ item }) => item));
+    if (kind !== 'progress' && kind !== 'costs')
+      return JSON.stringify(items.map(({ item }) => item));
+    const field = kind === 'costs' ? 'cost' : kind;
     const reports = items.flatMap((each) =>
-      each.kind === 'progress' ? `{"token":"${each.item}","progress":${each.read()}}` : [],
+      'read' in each ? `{"token":"${each.item}","${field}":${each.read()}}` : [],
     );
     return `[${reports.join(',')}]`;
   }

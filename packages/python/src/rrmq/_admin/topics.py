@@ -1,7 +1,7 @@
 """Reads, pauses and purges topics, and creates those that an application needs."""
 
 import json
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, Literal, TypedDict, overload
@@ -30,11 +30,17 @@ TopicList = list[Any] | tuple[TopicRef, ...]
 
 @dataclass(frozen=True)
 class Rate:
-    """Allows `limit` deliveries per `period`, of which `burst` may come back to back."""
+    """Allows `limit` deliveries per `period`, of which `burst` may come back to back.
+
+    With a `unit`, it limits the sum of the jobs' costs instead. Every unit except "calls" needs a
+    `default_cost`, which applies to a job whose cost lacks the unit.
+    """
 
     limit: int
     period: Duration = 1
     burst: int | None = None
+    unit: str | None = None
+    default_cost: int | None = None
 
 
 class KeyLimits(TypedDict, total=False):
@@ -46,7 +52,7 @@ class TopicSettings(TypedDict, total=False):
     """Settings of a new topic. `None` selects the default.
 
     See docs/reference/settings-and-limits.md#topic-settings for their meanings. The target of
-    `dead_letter_to` or `copy_dead_to` must already exist. `"unlimited"` turns an alert off.
+    `dead_letter_to`, `copy_dead_to` or `rate_from` must already exist. `"unlimited"` turns an alert off.
     """
 
     lease: Duration | None
@@ -75,7 +81,8 @@ class TopicSettings(TypedDict, total=False):
     overflow: Literal["reject", "drop-oldest", "dead-letter"] | None
     max_in_flight: int | None
     concurrency: int | None
-    rate: Rate | None
+    rate: Rate | Sequence[Rate] | None
+    rate_from: TopicRef | None
     key_concurrency: int | Literal["unlimited"] | None
     key_rate: Rate | None
     key_exceptions: Mapping[str, KeyLimits] | None
@@ -104,6 +111,8 @@ class TopicInfo:
     """Whether `publishing` and `receiving` are paused, and the paused `keys` if there are any."""
     sets_max_failures: bool = field(default=True, compare=False)
     """False if `maxFailures` has its default, which is 10 for a handler and 1 for a task."""
+    rate_usage: Mapping[str, Any] | None = field(default=None, compare=False)
+    """How much of each limit is in use, with the names of the HTTP API, or `None` without a rate."""
 
 
 class PauseFilter(TypedDict, total=False):
@@ -143,8 +152,13 @@ def _to_rate(rate: object) -> Json | None:
         raise TypeError(
             f"A rate must be given as, for example, rrmq.Rate(100, period=60), but it is {rate!r}."
         )
-    burst = {} if rate.burst is None else {"burst": rate.burst}
-    return {"limit": rate.limit, "periodMs": to_ms(rate.period), **burst}
+    optional = {"burst": rate.burst, "unit": rate.unit, "defaultCost": rate.default_cost}
+    given = {name: value for name, value in optional.items() if value is not None}
+    return {"limit": rate.limit, "periodMs": to_ms(rate.period), **given}
+
+
+def _to_rates(rates: object) -> object:
+    return list(map(_to_rate, rates)) if isinstance(rates, list | tuple) else _to_rate(rates)
 
 
 _KEY_FIELDS: Fields = {"concurrency": ("concurrency", _to_limit), "rate": ("rate", _to_rate)}
@@ -175,7 +189,8 @@ _FIELDS: Fields = {
     "overflow": ("limits.overflow", None),
     "max_in_flight": ("limits.maxInFlight", None),
     "concurrency": ("concurrency", None),
-    "rate": ("rate", _to_rate),
+    "rate": ("rate", _to_rates),
+    "rate_from": ("rateFrom", lambda topic: to_codec(topic).name),
     "key_concurrency": ("keys.concurrency", _to_limit),
     "key_rate": ("keys.rate", _to_rate),
     "key_exceptions": (
@@ -201,7 +216,15 @@ def encode_settings(settings: TopicSettings) -> bytes:
 
 def _parse_topic(name: str, fields: Json, *, created: bool = False) -> TopicInfo:
     sets_max_failures = "maxFailures" in fields.get("explicitLimits", ["maxFailures"])
-    return TopicInfo(name, created, fields["settings"], fields["stats"], fields["paused"], sets_max_failures)
+    return TopicInfo(
+        name,
+        created,
+        fields["settings"],
+        fields["stats"],
+        fields["paused"],
+        sets_max_failures,
+        fields.get("rateUsage"),
+    )
 
 
 async def fetch_topic(transport: Transport, name: str) -> TopicInfo:
@@ -240,11 +263,23 @@ def _list_differences(defined: Json, actual: object, prefix: str = "") -> Iterat
         is_off = _is_off(found) and (
             _is_off(wanted) or (wanted == 0 and path in ("delayMs", "backoff.jitter"))
         )
-        if isinstance(wanted, dict):
+        if path == "rate" and wanted and found and (isinstance(wanted, list) or isinstance(found, list)):
+            yield from _list_rate_differences(wanted, found)
+        elif isinstance(wanted, dict):
             yield from _list_differences(wanted, found, f"{path}.")
         elif wanted != found and not is_off:
             shown = "not set" if found is None else json.dumps(found)
             yield f"{path} is {shown} instead of {json.dumps(wanted)}"
+
+
+def _list_rate_differences(wanted: object, found: object) -> Iterator[str]:
+    """One rate and a list of one are the same setting, but a further rate is a difference."""
+    rates, others = (each if isinstance(each, list) else [each] for each in (wanted, found))
+    if len(rates) != len(others):
+        yield f"rate is {json.dumps(found)} instead of {json.dumps(wanted)}"
+        return
+    for index, (rate, other) in enumerate(zip(rates, others, strict=True)):
+        yield from _list_differences(rate, other, f"rate.{index}.")
 
 
 class BaseTopics:

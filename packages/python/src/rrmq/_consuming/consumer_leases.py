@@ -10,8 +10,16 @@ from .._common.contract import LEASE_MS_MIN
 from .._common.log import log
 from .._errors import RrmqError
 from .._handlers.failures import Outdated
-from .._handlers.settlements import CANCELED_CODES, LOST_CODES, Settlement, fail_attempt, postpone
+from .._handlers.settlements import (
+    CANCELED_CODES,
+    LOST_CODES,
+    Settlement,
+    fail_attempt,
+    make_settlement,
+    postpone,
+)
 from .._messages.codec import TopicCodec, encode, with_field
+from .._messages.cost import Cost, to_cost
 from .._messages.delivery import Delivery, OutcomeState
 from .._platform.loop import submit
 from .._platform.service_stop import service_stop
@@ -57,6 +65,8 @@ class ConsumerLeases:
         self.suspending = self.extender.suspending
         # The jobs whose latest progress is unsent.
         self.progress: set[Delivery] = set()
+        # The jobs whose latest cost is unsent.
+        self.costs: set[Delivery] = set()
         # The jobs whose settlements wait for their output, or for a stop signal.
         self.preparing: dict[Delivery, Future[None]] = {}
         # The jobs of ordered batches, until the last outcome of their batch has been sent.
@@ -96,6 +106,7 @@ class ConsumerLeases:
         with self._lock:
             self.held.discard(delivery)
             self.progress.discard(delivery)
+            self.costs.discard(delivery)
         self._parts.observer.note_dropped(delivery)
 
     def hold(self, delivery: Delivery) -> None:
@@ -108,6 +119,8 @@ class ConsumerLeases:
             self.held.add(delivery)
             if delivery.progress:
                 self.progress.add(delivery)
+            if delivery.cost:
+                self.costs.add(delivery)
 
     def lose(self, delivery: Delivery, code: str | None = None) -> None:
         """Interrupts a job whose lease has ended. `code` is the cluster's reason, if it gave one."""
@@ -148,6 +161,37 @@ class ConsumerLeases:
                 raise
             log.warning("The progress of job %s in %r was not stored: %s", delivery.id, self._topic, error)
 
+    def report_cost(self, delivery: Delivery, cost: Cost) -> None:
+        """Merges the units with those of the earlier reports, because only the latest one may be sent."""
+        with self._lock:
+            if delivery.is_decided:
+                return
+            try:
+                delivery.cost = to_cost({**(delivery.cost or {}), **cost})
+            except ValueError as error:
+                return log.warning(
+                    "The cost of job %s in %r was not stored: %s", delivery.id, self._topic, error
+                )
+            if delivery in self.held:
+                self.costs.add(delivery)
+
+    async def send_cost(self, delivery: Delivery) -> None:
+        """Stores the latest cost now, because a suspension is about to end the lease."""
+        with self._lock:
+            self.costs.discard(delivery)
+            cost = delivery.cost
+        transport, body = self._parts.transport, encode({"costs": [{"token": delivery.token, "cost": cost}]})
+        try:
+            await transport.request(topic_path(self._topic, "settle"), body, headers=transport.worker_header)
+        except RrmqError as error:
+            if error.code not in ("member-outdated", "invalid-body"):
+                raise
+            log.warning("The cost of job %s in %r was not stored: %s", delivery.id, self._topic, error)
+        with self._lock:
+            # The next lease would be charged for it again.
+            if delivery.cost is cost:
+                delivery.cost = None
+
     def conclude(self, settlement: Settlement, *, also_from: OutcomeState = "open") -> None:
         """Queues a job's outcome, if the job is still `open` or in the state `also_from`."""
         delivery = settlement.delivery
@@ -155,8 +199,9 @@ class ConsumerLeases:
             order = self.orders.get(delivery) if self.orders else None
             if delivery.outcome in ("open", also_from):
                 (order.hold if order else self.send)(settlement)
-            if settlement.pauses_key and not order:
-                for each in self._parts.buffer.shed_keys({delivery.fields["key"]}):
+            if settlement.pauses and not order:
+                paused = self._parts.slots.prefetched if settlement.pauses == "topic" else [delivery]
+                for each in self._parts.buffer.shed_keys({job.fields.get("key") for job in paused}):
                     self.release(each)
 
     def release(self, delivery: Delivery) -> None:
@@ -170,6 +215,8 @@ class ConsumerLeases:
             self._parts.observer.note_decided(self._parts, settlement)
         if delivery in self.progress:
             self.flush_progress(delivery)
+        if delivery in self.costs:
+            self.flush_cost(delivery)
         if settlement.has_large_result:
             self._large_results.add(delivery)
         if delivery.has_emitted or settlement.stop_seconds is not None:
@@ -181,6 +228,10 @@ class ConsumerLeases:
         self.progress.remove(delivery)
         item = with_field(encode({"token": delivery.token}), b"progress", delivery.progress)
         self.settler.unsent.append(Settlement(delivery, "progress", item))
+
+    def flush_cost(self, delivery: Delivery) -> None:
+        self.costs.remove(delivery)
+        self.settler.unsent.append(make_settlement(delivery, "costs", cost=delivery.cost))
 
     def _forget(self, delivery: Delivery) -> None:
         with self._lock:

@@ -76,11 +76,13 @@ class Dispatcher:
         return not self._parts.leases.orders or now - self._drained_at > SILENCE_SECONDS
 
     def sweep(self) -> None:
-        """Sends progress, releases stale prefetched jobs, and enforces the timeouts."""
+        """Sends progress and costs, releases stale prefetched jobs, and enforces the timeouts."""
         parts, slots, now = self._parts, self._slots, monotonic()
         with slots.lock:
             for delivery in list(parts.leases.progress):
                 parts.leases.flush_progress(delivery)
+            for delivery in list(parts.leases.costs):
+                parts.leases.flush_cost(delivery)
             parts.receiver.release(parts.buffer.shed(now, parts.leases.extender.seconds))
             if slots.share:
                 slots.share.end_late_turn(now)

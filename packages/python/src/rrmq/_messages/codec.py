@@ -12,6 +12,7 @@ from .._common.durations import Duration, to_ms, to_timestamp
 from .._common.json import Json
 from .._common.schema import Schema, check_payload, to_json
 from .._common.tracing import add_trace_context
+from .cost import Cost, to_cost
 
 Body = TypeVar("Body", default=Any)
 Result = TypeVar("Result", default=Any)
@@ -35,6 +36,8 @@ class RepeatableOptions(TypedDict, total=False):
     backoff_initial: Duration | None
     backoff_max: Duration | None
     backoff_jitter: float | None
+    cost: Cost | None
+    """The estimated cost in the units of the topic's rates, such as `{"tokens": 5000}`."""
 
 
 class ChildOptions(RepeatableOptions, total=False):
@@ -142,6 +145,7 @@ CHILD_FIELDS: Fields = {
     "backoff_initial": ("backoff.initialMs", to_ms),
     "backoff_max": ("backoff.maxMs", to_ms),
     "backoff_jitter": ("backoff.jitter", None),
+    "cost": ("cost", to_cost),
 }
 _FIELDS: Fields = {**CHILD_FIELDS, "dedup_until": ("dedupUntil", None), "on_duplicate": ("onDuplicate", None)}
 

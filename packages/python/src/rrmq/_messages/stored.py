@@ -68,6 +68,8 @@ class StoredMessage(Generic[Body, Result]):
     key: str | None
     dedup_id: str | None
     priority: int
+    cost: Mapping[str, int] | None = None
+    """The estimated cost that the job was published with."""
     attributes: Mapping[str, str]
     deliveries: int
     failures: int
@@ -139,6 +141,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
         key=fields.get("key"),
         dedup_id=fields.get("dedupId"),
         priority=fields["priority"],
+        cost=fields.get("cost"),
         attributes=fields["attributes"],
         deliveries=fields["deliveries"],
         failures=fields["failures"],

@@ -1,4 +1,4 @@
-"""Attributes the output of a run and holds its progress back, so that a replay repeats neither."""
+"""Attributes the output of a run and holds its reports back, so that a replay repeats neither."""
 
 from time import monotonic
 
@@ -23,6 +23,7 @@ class RunOutput:
         self._dispatcher = dispatcher
         self._has_lost_output = False
         self._held_progress = b""
+        self._held_cost: dict[str, int] = {}
         self._started_at = monotonic()
 
     @property
@@ -69,8 +70,31 @@ class RunOutput:
         if not is_held:
             self._consumer.leases.report_progress(self._delivery, value)
 
-    def send_progress(self) -> None:
-        """Sends the held progress, unless the run is still replaying."""
+    def report_cost(self, cost: dict[str, int], *, is_in_function: bool) -> None:
+        """Sends the cost of a resumed job, unless an earlier run may have reported it.
+
+        A repeat would be charged again, so the handler's next call decides: if that call is recorded, an
+        earlier run has passed this point.
+        """
+        self._held_cost |= cost
+        if is_in_function:
+            self._send_cost()
+        elif self._ledger.open_count:
+            self._turns.schedule()
+
+    def flush_cost(self) -> None:
+        """Sends the held cost, unless recorded calls are still to come."""
+        if self._held_cost and not (self._link.is_loaded and self._ledger.is_replaying):
+            self._send_cost()
+
+    def _send_cost(self) -> None:
+        self._consumer.leases.report_cost(self._delivery, self._held_cost)
+        self._held_cost = {}
+
+    def send_reports(self) -> None:
+        """Sends the held reports, unless the run is still replaying."""
+        if self._held_cost and self._ledger.open_count and self._dispatcher.is_settled():
+            self.flush_cost()
         if self._held_progress and not self._holds_progress and self._dispatcher.is_settled():
             self.report_progress(self._held_progress, is_in_function=False)
 
@@ -78,5 +102,6 @@ class RunOutput:
         if self._held_progress:
             self._consumer.leases.report_progress(self._delivery, self._held_progress)
 
-    def drop_progress(self) -> None:
+    def drop_reports(self) -> None:
+        self._held_cost = {}
         self._held_progress = b""

@@ -13,6 +13,7 @@ from .._common.durations import Duration
 from .._common.json import Json
 from .._errors import RrmqError
 from .._messages.codec import TopicCodec
+from .._messages.cost import Cost
 from .._messages.validation import check_message
 from .calls import Declaration, recall_signature
 
@@ -44,6 +45,8 @@ class TaskOptions(TypedDict, total=False):
     dedup_until: Literal["finished", "started"] | None
     """The default is "finished" if the task has a `dedup_id`."""
     on_duplicate: Literal["drop", "replace"] | None
+    cost: Cost | Callable[..., Cost | None] | None
+    """The estimated cost of each call, or a function that computes it from the task's arguments."""
 
 
 _IDENTIFIERS = ("key", "dedup_id")
@@ -55,7 +58,8 @@ def parse_options(given: Mapping[str, Any]) -> Json:
     declared: Json = {"dedup_until": "finished", **given} if given.get("dedup_id") is not None else {**given}
     try:
         samples = {name: name for name in _IDENTIFIERS if declared.get(name) is not None}
-        check_message(TopicCodec("unused").encode(None, {**declared, **samples}))
+        computed = {"cost": None} if callable(declared.get("cost")) else {}
+        check_message(TopicCodec("unused").encode(None, {**declared, **samples, **computed}))
     except RrmqError as error:
         raise ValueError(str(error)) from None
     return declared
@@ -79,9 +83,11 @@ def _check_identifier(name: str, value: object, function: Callable[..., Any]) ->
             )
 
 
-def has_identifiers(task: Declaration) -> bool:
+def has_computed_options(task: Declaration) -> bool:
     """Returns whether the options of a call can depend on its arguments."""
-    return any(task.options.get(name) is not None for name in _IDENTIFIERS)
+    return callable(task.options.get("cost")) or any(
+        task.options.get(name) is not None for name in _IDENTIFIERS
+    )
 
 
 def resolve_options(
@@ -97,6 +103,8 @@ def resolve_options(
             # Tasks may share a key, but one task must never be dropped as the duplicate of another.
             prefix, length_max = (f"{task.name}:", dedup_length_max) if name == "dedup_id" else ("", None)
             resolved[name] = None if value is None else shorten_id(f"{prefix}{value}", length_max=length_max)
+    if callable(cost := resolved.get("cost")):
+        resolved["cost"] = _evaluate(cost, task, bound or _bind(task, args, kwargs))
     if resolved.get("dedup_id") is None:
         resolved |= {"dedup_until": None, "on_duplicate": None}
     return resolved

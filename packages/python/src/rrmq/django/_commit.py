@@ -1,5 +1,6 @@
 """Publishes a message when a database transaction commits, after checking that it will be accepted."""
 
+import json
 import math
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
@@ -13,7 +14,7 @@ from .._admin.topics import fetch_topic
 from .._common.call_shapes import NO_BODY, refuse_extra
 from .._common.log import log
 from .._errors import RrmqError
-from .._messages.codec import Body, MessageOptions, Result
+from .._messages.codec import Body, MessageOptions, Result, with_field
 from .._messages.validation import check_message, check_size
 from .._platform.network import LimitReached, run_blocking
 from .._sync import Topic
@@ -110,6 +111,12 @@ def on_commits(databases: Sequence[str], callback: Callable[[], object]) -> None
         transaction.on_commit(partial(note_commit, alias), alias)
 
 
+def skip_cost_check(message: bytes) -> bytes:
+    """Keeps the cluster from refusing a message for its cost, because its transaction will have committed."""
+    has_cost = b'"cost":' in message and "cost" in json.loads(message)
+    return with_field(message, b"checkCost", b"false") if has_cost else message
+
+
 def check_topic(topic: Topic[Body, Result], size: int) -> None:
     """Raises `RrmqError` if the topic is missing, forbidden or too small for a body. It ignores an outage."""
     checked = _checked.setdefault(topic._sender, {})
@@ -168,5 +175,5 @@ def publish_on_commit(
     if will_commit(using) and not robust:
         check_topic(topic, size)
 
-    publish = _isolate_dead_duplicate([using], lambda: topic._send([message]))
+    publish = _isolate_dead_duplicate([using], lambda: topic._send([skip_cost_check(message)]))
     transaction.on_commit(publish, using, robust)

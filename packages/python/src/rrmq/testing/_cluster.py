@@ -91,6 +91,7 @@ class StoredJob:
         self.reason: str | None = None
         self.error: BaseException | None = None
         self.progress: list[Any] = []
+        self.costs: list[dict[str, int]] = []
         self.children: list[Json] = []
         self.child_counts = {"total": 0, "completed": 0, "failed": 0}
         self.fan_outs: dict[str, StoredFanOut] = {}
@@ -119,6 +120,7 @@ class StoredJob:
             **deepcopy(self.message),
             "id": self.id,
             "token": self.id,
+            "deliveries": self.runs,
             "failures": self.failures,
             "publishedAt": self._published_at,
             **({"hasSteps": True} if self.steps.by_key else {}),
@@ -283,6 +285,7 @@ class Cluster:
             steps={name: step for (is_signal, name), step in steps.items() if not is_signal},
             signals={name: step for (is_signal, name), step in steps.items() if is_signal},
             progress=job.progress,
+            costs=job.costs,
             emitted=job.output.describe(),
             output_truncated=job.output.is_truncated,
             follow_ups=[to_published(each) for each in job.ack.get("publish", ())],

@@ -57,6 +57,8 @@ class Outcome:
     """The functions, children and sleeps by name, in the order in which they were recorded."""
     signals: dict[str, Step]
     progress: list[Any]
+    costs: list[dict[str, int]] = field(default_factory=list)
+    """The reports of `job.report_cost`, without those that a resumed handler has only repeated."""
     emitted: list[Emitted] = field(default_factory=list)
     """All of the job's output, including that of failed attempts."""
     output_truncated: bool = False

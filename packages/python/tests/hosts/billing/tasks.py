@@ -104,6 +104,12 @@ def archive(order: object, note: str = "") -> None:
 
 
 @task
+@options(cost=lambda text: {"tokens": len(text)})
+def summarize(text: str) -> None:
+    pass
+
+
+@task
 @options(dedup_id="all", dedup_until="started", on_duplicate="replace", delay=600)
 def reindex(version: int) -> None:
     pass

@@ -322,7 +322,7 @@ class BatchCollector(PrefetchBuffer):
         settings = response.json()["settings"]
         keys = settings.get("keys") or {}
         limits = (settings, keys, *(keys.get("exceptions") or {}).values())
-        self._may_have_rate = any(each.get("rate") for each in limits)
+        self._may_have_rate = "rateFrom" in settings or any(each.get("rate") for each in limits)
 
 
 def _note_expiry(buffered: _Buffered, delivery: Delivery, lease: float) -> None:

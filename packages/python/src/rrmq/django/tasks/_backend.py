@@ -42,6 +42,7 @@ from .._commit import (
     list_transactions,
     on_commits,
     select_databases,
+    skip_cost_check,
     warn_of_manual_transactions,
     will_commit,
 )
@@ -342,7 +343,7 @@ class Backend(BaseTaskBackend):
 
         def publish() -> None:
             _uncommitted.pop(result.id if result else "", None)
-            self._publish(call, message, encoded, result)
+            self._publish(call, message, skip_cost_check(encoded), result)
 
         on_commits(databases, publish)
 

@@ -21,7 +21,7 @@ def check_function(function: object, decorator: str) -> None:
 
 
 def options(*, strict_steps: bool | None = None, **given: Unpack[TaskOptions]) -> Callable[[F], F]:
-    """Sets the retries, the key or the unique ID of a task. Put it below `@task`.
+    """Sets the retries, the key, the unique ID or the cost of a task. Put it below `@task`.
 
     `strict_steps` replaces the worker's option of that name.
     """

@@ -1,10 +1,13 @@
 import { RrmqError } from '../../common/error.ts';
+import type { ReportKind } from '../../handlers/settlements.ts';
+import { encodeCost } from '../../messages/cost.ts';
 import { encodeProgress } from '../../messages/json-value.ts';
 import type { PendingCalls } from '../../transport/pending-calls.ts';
 
-export interface ProgressParts {
+export interface ReporterParts {
+  readonly kind: ReportKind;
   readonly pending: PendingCalls;
-  /** Queues a progress report. `read` returns the JSON text, and is called when the request is built. */
+  /** Queues a report. `read` returns the JSON text, and is called when the request is built. */
   readonly send: (read: () => string) => Promise<void>;
   /** Called for the first failure only. Never throws. */
   readonly onError: (error: unknown) => void;
@@ -12,9 +15,9 @@ export interface ProgressParts {
 
 const DONE = Promise.resolve();
 
-/** Sends the progress of one delivery, one report at a time. Each report carries the latest value. */
-export class ProgressReporter {
-  readonly #parts: ProgressParts;
+/** Sends the progress or the cost of one delivery, one report at a time. Each report carries the latest value. */
+export class ValueReporter {
+  readonly #parts: ReporterParts;
   #json = '';
   /** The report that has not read the value yet. */
   #queued: Promise<void> | undefined;
@@ -24,14 +27,14 @@ export class ProgressReporter {
   #failure: 'unsent' | 'refused' | undefined;
   #hasReported = false;
 
-  constructor(parts: ProgressParts) {
+  constructor(parts: ReporterParts) {
     this.#parts = parts;
   }
 
   /** Resolves when this value or a later one is stored, or has failed to be. Never throws or rejects. */
   set(value: unknown): Promise<void> {
     try {
-      this.#json = encodeProgress(value);
+      this.#json = this.#parts.kind === 'costs' ? encodeCost(value) : encodeProgress(value);
     } catch (error) {
       this.#report(error);
       return DONE;
