@@ -16,6 +16,7 @@ import { IMPORT_FLAGS, runImports } from './import-start.ts';
 import { KEYS_FLAGS, runKeys } from './keys.ts';
 import { MEMORY_FLAGS, runMemory } from './memory.ts';
 import { OUTPUT_FLAGS, runOutput } from './output/output.ts';
+import { QUOTA_FLAGS, runQuota } from './quota/quota.ts';
 import { REPORT_FLAGS, runReport } from './report.ts';
 import { type Run, RUN_FLAGS, runAndExit, type RunOptions } from './run.ts';
 import { runScale, SCALE_FLAGS } from './scale/scale.ts';
@@ -54,6 +55,7 @@ export function createProgram(): Command {
   add('python', 'Compare the Python SDK with Celery', PYTHON_FLAGS, runPython);
   add('python-rows', 'Compare batches in Python with Celery', PYTHON_ROWS_FLAGS, runPythonRows);
   add('features', 'Compare single features with similar work', FEATURES_FLAGS, runFeatures);
+  add('quota', "Measure how topics use a provider's shared quota", QUOTA_FLAGS, runQuota);
   add('import', 'Compare the import time of the SDK with BullMQ', IMPORT_FLAGS, runImports);
   add('keys', 'Measure the CPU cost of keys in a backlog', KEYS_FLAGS, runKeys);
   add('heap', 'Look for leaks while keys, topics and connections change', HEAP_FLAGS, runHeap);

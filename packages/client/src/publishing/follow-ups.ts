@@ -22,7 +22,10 @@ const PAYLOAD_BYTES_MAX = BODY_BYTES_MAX - 1024;
 export const BYTES_MAX = PAYLOAD_BYTES_MAX - RESULT_BYTES_MAX;
 
 /** A message that is published atomically with an ack. */
-export interface FollowUp<Body = unknown> extends Omit<NewMessage<Body>, 'recovered'> {
+export interface FollowUp<Body = unknown> extends Omit<
+  NewMessage<Body>,
+  'checkCost' | 'recovered'
+> {
   readonly topic: TopicTarget;
 }
 

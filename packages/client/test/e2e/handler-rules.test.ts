@@ -67,6 +67,9 @@ const RULES = {
   'large-results': 'The result of a step, a child or a job can have 1 MiB.',
   'held-keys':
     'A job keeps its key during step retries and child calls, and during other waits with `keys.holdWhileWaiting`.',
+  costs:
+    'A cost report replaces the estimate before any settlement or suspension, and a resume does not repeat it.',
+  'paused-rates': 'A snooze with the scope `topic` pauses every sharing topic without a failure.',
   context: 'Every handler and hook starts in the async context in which its worker was started.',
   'permanent-errors': 'A permanent error stops one consumer, and nothing else in its process.',
   outdated:
@@ -110,6 +113,8 @@ describe('the table of scenarios', () => {
       'dead-duplicates',
       'unique',
       'held-keys',
+      'costs',
+      'paused-rates',
       'context',
       'permanent-errors',
       'outdated',

@@ -21,7 +21,7 @@ export interface ErrorSpec {
   readonly code?: string;
   readonly delayMs?: number;
   /** The scope of a `Snooze`. */
-  readonly scope?: 'key';
+  readonly scope?: 'key' | 'topic';
   /** `caught` is the error of the enclosing `catch`. */
   readonly cause?: ErrorSpec | 'caught';
 }
@@ -37,6 +37,7 @@ interface ChildOptions {
   readonly key?: string;
   readonly priority?: number;
   readonly attributes?: Record<string, string>;
+  readonly cost?: Record<string, number>;
   /** Sets the option `inherit`. */
   readonly inherits?: true;
 }
@@ -60,6 +61,8 @@ type DurableCall =
       readonly stamp?: string;
       /** Sets the option `identity` to the body without its `stamp`. */
       readonly identifies?: true;
+      /** Gives each child its own cost, which is its index or value in this unit. */
+      readonly costUnit?: string;
       readonly settle?: true;
       readonly do?: Program;
       readonly others?: Record<number, Program>;
@@ -123,6 +126,7 @@ type OrdinaryCode =
   /** Registers OpenTelemetry for the whole process, with one method that always throws. Its first call is an effect. */
   | { readonly breakTracing: 'extract' | 'inject' | 'onStart' | 'onEnd' }
   | { readonly progress: unknown }
+  | { readonly reportCost: Record<string, number> }
   /** Calls `job.ack()`, which the handler must follow with its return. */
   | { readonly ack: true }
   /** Emits a string, or the value of a program. */

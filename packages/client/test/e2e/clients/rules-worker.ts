@@ -264,12 +264,13 @@ function call(
     key,
     priority,
     attributes,
+    cost,
     inherits,
     ...rest
   }: Having<'call'>,
   scope: Scope,
 ): unknown {
-  const options = { key, priority, attributes, ...(inherits && { inherit: true }) };
+  const options = { key, priority, attributes, cost, ...(inherits && { inherit: true }) };
   const start = (step: string, body: Program) =>
     getDelivery(scope).call(step, scope.worker.prefix + topic, body, options);
   if (count === undefined) return start(name, { effect: name, ...rest });
@@ -285,8 +286,10 @@ function callMany(op: Having<'callMany'>, scope: Scope): unknown {
   const job = getDelivery(scope);
   const topic = scope.worker.prefix + (op.topic ?? 'child');
   const identity = op.identifies && ((body: unknown) => ({ ...(body as object), stamp: null }));
-  const options = { key, priority, attributes, identity, inherit: op.inherits };
   const values = op.values ?? Array.from({ length: op.count }, (_, index) => index);
+  const { costUnit: unit } = op;
+  const cost = unit ? (_: unknown, index: number) => ({ [unit]: values[index] ?? 0 }) : op.cost;
+  const options = { key, priority, attributes, cost, identity, inherit: op.inherits };
   const bodies = values.map(
     (value) => op.others?.[value] ?? { effect: name, do: op.do ?? { value }, stamp: op.stamp },
   );
@@ -412,6 +415,7 @@ function run(op: Program, scope: Scope): unknown {
   if ('breakTracing' in op) return breakTracing(op.breakTracing);
   if ('crash' in op) return process.exit(9);
   if ('ack' in op) return job().ack();
+  if ('reportCost' in op) return job().reportCost(op.reportCost);
   if ('progress' in op) return job().progress(op.progress);
   if ('emit' in op)
     return typeof op.emit === 'string'

@@ -1,4 +1,4 @@
-"""Reports the outcomes and the progress of jobs in batches."""
+"""Reports the outcomes, the progress and the costs of jobs in batches."""
 
 import asyncio
 from collections import deque
@@ -11,7 +11,7 @@ from .._common.json import Json
 from .._common.log import log
 from .._errors import RrmqError
 from .._handlers.failures import Outdated
-from .._handlers.settlements import LOST_CODES, Kind, Settlement, fail_attempt, postpone
+from .._handlers.settlements import LOST_CODES, REPORT_KINDS, Kind, Settlement, fail_attempt, postpone
 from .._messages.codec import BATCH_BYTES_MAX, encode, to_array
 from .._messages.delivery import Delivery
 from .._publishing.dead_duplicates import SKIP_PREFERENCE, describe_skipped
@@ -120,8 +120,8 @@ class Settler:
         is_heavy = any(
             each.kind != "ack" or each.targets or len(each.item) > CARRIED_ITEM_BYTES_MAX for each in acks
         )
-        # A job's progress must arrive before its ack.
-        return 0 if is_heavy or any(each.kind == "progress" for each in self._sending) else len(acks)
+        # A job's reports must arrive before its ack.
+        return 0 if is_heavy or any(each.kind in REPORT_KINDS for each in self._sending) else len(acks)
 
     def lend(self, *, may_overlap: bool) -> list[Settlement]:
         """Returns the acks that a receive request can carry. The caller must pass them to `take_back`."""
@@ -204,13 +204,13 @@ class Settler:
             )
         if arguments := settlement.completion or settlement.find_failure():
             self._start_hook(*arguments)
-        if settlement.kind != "progress":
+        if settlement.kind not in REPORT_KINDS:
             settlement.delivery.ended_as = settlement.kind
         self._forget(settlement)
 
     def _forget(self, settlement: Settlement) -> None:
         self._blocked.pop(settlement, None)
-        if settlement.kind != "progress":
+        if settlement.kind not in REPORT_KINDS:
             # The job and the exception's traceback both refer back to the delivery.
             settlement.delivery.job = settlement.delivery.error = None
             self.releasing.discard(settlement.delivery)
@@ -218,10 +218,14 @@ class Settler:
 
     def _handle_refusal(self, settlement: Settlement, code: str, detail: str) -> None:
         delivery = settlement.delivery
-        if settlement.kind == "progress" and code in LOST_CODES:
+        if settlement.kind in REPORT_KINDS and code in LOST_CODES:
             # A suspension may have overtaken the report, so an extension decides whether the job is lost.
             delivery.is_extension_due = True
             return
+        if settlement.kind == "costs":
+            return log.warning(
+                "The cost of job %s in %r was not stored: %s", delivery.id, self._topic, detail
+            )
         reason = f"The cluster refused the {settlement.kind}: {detail}"
         if settlement.targets:
             reason = f"The follow-ups to {sorted(set(settlement.targets))} were not published: {detail}"
