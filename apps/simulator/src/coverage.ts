@@ -218,6 +218,14 @@ export const UNIQUE_PATHS = [
   'dead-letter-copied',
 ] as const;
 
+/** The paths of the seeds whose topics share rates. */
+export const QUOTA_PATHS = [
+  'shared-rate-used-up',
+  'shared-rate-paused',
+  'cost-reported',
+  'cost-above-limit-started',
+] as const;
+
 /** Additional code paths that are counted only for seeds with long polls. */
 export const LONG_POLL_PATHS = [
   'poll-delivered',
@@ -244,6 +252,7 @@ export type RarePath = (
   | typeof DURABLE_PATHS
   | typeof CHAT_PATHS
   | typeof UNIQUE_PATHS
+  | typeof QUOTA_PATHS
   | typeof LONG_POLL_PATHS
 )[number];
 
@@ -267,10 +276,12 @@ export class Coverage {
     hasDurableJobs = false,
     hasChats = false,
     hasUniqueJobs = false,
+    hasQuotas = false,
     hasLongPolls = false,
   } = {}) {
     if (hasLongPolls) for (const path of LONG_POLL_PATHS) this.counts.set(path, 0);
     if (hasUniqueJobs) for (const path of UNIQUE_PATHS) this.counts.set(path, 0);
+    if (hasQuotas) for (const path of QUOTA_PATHS) this.counts.set(path, 0);
     if (hasChats) for (const path of CHAT_PATHS) this.counts.set(path, 0);
     if (hasDurableJobs) for (const path of DURABLE_PATHS) this.counts.set(path, 0);
     if (hasMoves) for (const path of MOVE_PATHS) this.counts.set(path, 0);

@@ -15,6 +15,7 @@ import { MEMBERSHIP_MUTANTS } from './mutants/membership.ts';
 import { MOVE_MUTANTS } from './mutants/moves.ts';
 import type { Mutant } from './mutants/mutant.ts';
 import { QUEUE_MUTANTS } from './mutants/queue.ts';
+import { QUOTA_MUTANTS } from './mutants/quotas.ts';
 import { READ_MUTANTS } from './mutants/reads.ts';
 import { RECOVERY_MUTANTS } from './mutants/recoveries.ts';
 import { REPLICATION_MUTANTS } from './mutants/replication.ts';
@@ -47,5 +48,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...DURABLE_MUTANTS,
   ...CHAT_MUTANTS,
   ...UNIQUE_MUTANTS,
+  ...QUOTA_MUTANTS,
   ...VERSION_MUTANTS,
 ];

@@ -22,6 +22,10 @@ export const hasChats = (seed: number): boolean => hasDurableJobs(seed) && seed 
 /** Whether a seed also runs the clients that use unique jobs, crash limits and the options for dead letters. */
 export const hasUniqueJobs = (seed: number): boolean => isWorkflowSeed(seed) && seed % 32 === 23;
 
+/** Whether a seed also runs the clients whose topics share rates. Half of these seeds have long polls. */
+export const hasQuotas = (seed: number): boolean =>
+  isWorkflowSeed(seed) && (seed % 64 === 27 || seed % 64 === 63);
+
 /** Whether the nodes of a seed keep compacting their stores. */
 export const hasCompactions = (seed: number): boolean => seed % 32 === 18 || seed % 32 === 19;
 

@@ -7,6 +7,7 @@ import {
   JOB_PATHS,
   LONG_POLL_PATHS,
   MOVE_PATHS,
+  QUOTA_PATHS,
   UNIQUE_PATHS,
   WORKFLOW_PATHS,
 } from '../src/coverage.ts';
@@ -18,6 +19,7 @@ import {
   hasJobs,
   hasLongPolls,
   hasMoves,
+  hasQuotas,
   hasUniqueJobs,
   workflowSeed,
 } from '../src/seeds.ts';
@@ -144,6 +146,7 @@ describe.each([
   { name: 'durable jobs', paths: DURABLE_PATHS, hasClients: hasDurableJobs },
   { name: 'conversations', paths: CHAT_PATHS, hasClients: hasChats },
   { name: 'unique jobs', paths: UNIQUE_PATHS, hasClients: hasUniqueJobs },
+  { name: 'shared rates', paths: QUOTA_PATHS, hasClients: hasQuotas },
   { name: 'long polls', paths: LONG_POLL_PATHS, hasClients: hasLongPolls },
 ])('seeds with $name', ({ paths, hasClients }) => {
   it('pass all checks and reach their code paths', async () => {

@@ -13,6 +13,7 @@ import type { Coverage } from '../coverage.ts';
 import { CHATS, isDurableTopic } from '../durable-topics.ts';
 import { isJobTopic } from '../job-topics.ts';
 import { isMoveTopic } from '../move-topics.ts';
+import { isQuotaTopic } from '../quota-topics.ts';
 import { InvariantViolated } from '../report.ts';
 import { isUniqueTopic } from '../unique-topics.ts';
 import { BudgetAudit } from './budget-audit.ts';
@@ -21,6 +22,7 @@ import { CopyAudit } from './copy-audit.ts';
 import { DurableAudit } from './durable-audit.ts';
 import { JobAudit } from './jobs/job-audit.ts';
 import { MoveAudit } from './move-audit.ts';
+import { QuotaAudit } from './quota-audit.ts';
 import {
   type Lease,
   type LogPosition,
@@ -42,6 +44,7 @@ const hasOwnAudit = (topic: string): boolean =>
   isMoveTopic(topic) ||
   isDurableTopic(topic) ||
   isUniqueTopic(topic) ||
+  isQuotaTopic(topic) ||
   topic === CHATS;
 
 type Entry = AppliedCommand<QueueResult>;
@@ -69,6 +72,7 @@ export class Audit {
   readonly #moves: MoveAudit;
   readonly #durableJobs: DurableAudit;
   readonly #chats: ChatAudit;
+  readonly #quotas: QuotaAudit;
   readonly #requests = new Map<string, Request>();
   /** The key of the newest receive, pop or settlement in the pool for traffic. No other request may drop its result. */
   #newestTrafficKey: string | undefined;
@@ -94,6 +98,7 @@ export class Audit {
     this.#moves = new MoveAudit(coverage);
     this.#durableJobs = new DurableAudit(coverage);
     this.#chats = new ChatAudit(coverage);
+    this.#quotas = new QuotaAudit(coverage);
     this.#schedules = new ScheduleAudit((...run) => this.#publishRun(...run), coverage);
   }
 
@@ -268,6 +273,7 @@ export class Audit {
     this.#moves.applied(command, result, now);
     this.#durableJobs.applied(command, result, now);
     this.#chats.applied(command, result, now);
+    this.#quotas.applied(command, result, now);
     auditUniqueJobs(command, result, now, this.#coverage);
     if (
       ('name' in command && command.kind !== 'signal') ||

@@ -9,6 +9,7 @@ import {
   hasJobs,
   hasLongPolls,
   hasMoves,
+  hasQuotas,
   hasUniqueJobs,
   workflowSeed,
 } from '../seeds.ts';
@@ -179,6 +180,7 @@ class MutantCampaign implements Disposable {
     needsDurableJobs,
     needsChats,
     needsUniqueJobs,
+    needsQuotas,
     needsLongPolls,
   }: Mutant): Generator<number> {
     const { from, seeds, short } = this.#flags;
@@ -190,6 +192,7 @@ class MutantCampaign implements Disposable {
       if (needsDurableJobs && !hasDurableJobs(seed)) continue;
       if (needsChats && !hasChats(seed)) continue;
       if (needsUniqueJobs && !hasUniqueJobs(seed)) continue;
+      if (needsQuotas && !hasQuotas(seed)) continue;
       if (needsLongPolls && !hasLongPolls(seed)) continue;
       left -= 1;
       if (seed !== known) yield seed;

@@ -39,6 +39,8 @@ export interface Mutant {
   readonly needsChats?: true;
   /** Set if only seeds with unique jobs can catch this mutant. */
   readonly needsUniqueJobs?: true;
+  /** Set if only seeds with shared rates can catch this mutant. */
+  readonly needsQuotas?: true;
   /** Set if only seeds with long polls can catch this mutant. */
   readonly needsLongPolls?: true;
   /** Set if the mutant changes a rule consistently, so that only a replay of the recorded logs can catch it. */
