@@ -80,10 +80,12 @@ def test_an_invalid_report_is_logged(cost: Any, caplog: pytest.LogCaptureFixture
 
 @pytest.mark.parametrize("is_async", [False, True])
 def test_the_test_helper_lists_each_report_once(is_async: bool) -> None:
+    parts: list[Any] = [rrmq.Message(None, cost={"tokens": 5})]
+
     def handle(job: rrmq.Job[Any]) -> None:
         job.report_cost({"tokens": 1})
         job.step("ask", lambda: job.report_cost({"tokens": 2}))
-        job.call_many("parts", "model", [rrmq.Message(None, cost={"tokens": 5})])
+        job.call_many("parts", "model", parts)
         job.report_cost({"tokens": 3})
         job.sleep("rest", DAY)
         job.report_cost({"tokens": 4})
@@ -94,7 +96,7 @@ def test_the_test_helper_lists_each_report_once(is_async: bool) -> None:
 
         job.report_cost({"tokens": 1})
         await job.step("ask", ask)
-        await job.call_many("parts", "model", [rrmq.Message(None, cost={"tokens": 5})])
+        await job.call_many("parts", "model", parts)
         job.report_cost({"tokens": 3})
         await job.sleep("rest", DAY)
         job.report_cost({"tokens": 4})

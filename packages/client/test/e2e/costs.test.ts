@@ -194,8 +194,7 @@ describe("the guide's handler", () => {
       return void response.end(JSON.stringify({ content: url, usage }));
     });
     await once(provider.listen(0, '127.0.0.1'), 'listening');
-    using stack = new DisposableStack();
-    stack.defer(() => provider.close().closeAllConnections());
+    using _server = { [Symbol.dispose]: () => provider.close().closeAllConnections() };
     const { port } = provider.address() as AddressInfo;
 
     const guide = new URL('../../../../docs/guides/ordering-and-rate-limits.md', import.meta.url);

@@ -272,7 +272,7 @@ def _list_differences(defined: Json, actual: object, prefix: str = "") -> Iterat
             yield f"{path} is {shown} instead of {json.dumps(wanted)}"
 
 
-def _list_rate_differences(wanted: object, found: object) -> Iterator[str]:
+def _list_rate_differences(wanted: Any, found: Any) -> Iterator[str]:
     """One rate and a list of one are the same setting, but a further rate is a difference."""
     rates, others = (each if isinstance(each, list) else [each] for each in (wanted, found))
     if len(rates) != len(others):
