@@ -12,6 +12,7 @@ import rrmq
 
 SETTINGS = json.loads(sys.argv[1])
 URL = f"{SETTINGS['provider']}?topic={SETTINGS['topic']}&tokens="
+WARM_UP_URL = f"{SETTINGS['provider']}warm-up"
 
 
 def conclude(job: rrmq.Job[int] | rrmq.AsyncJob[int], response: httpx.Response) -> None:
@@ -22,6 +23,7 @@ def conclude(job: rrmq.Job[int] | rrmq.AsyncJob[int], response: httpx.Response) 
 
 def consume() -> None:
     http = httpx.Client(trust_env=False)
+    http.get(WARM_UP_URL)
 
     def handle(job: rrmq.Job[int]) -> None:
         conclude(job, http.get(f"{URL}{job.body}"))
@@ -32,6 +34,7 @@ def consume() -> None:
 
 async def consume_async() -> None:
     http = httpx.AsyncClient(trust_env=False)
+    await http.get(WARM_UP_URL)
 
     async def handle(job: rrmq.AsyncJob[int]) -> None:
         conclude(job, await http.get(f"{URL}{job.body}"))

@@ -10,7 +10,7 @@ if (role === 'worker') {
   await runFleetWorker(process.argv[3] ?? '');
 } else if (role === 'quota-worker') {
   const { runQuotaWorker } = await import('./quota/quota-worker.ts');
-  runQuotaWorker(process.argv[3] ?? '');
+  await runQuotaWorker(process.argv[3] ?? '');
 } else if (role === 'fan-out-program') {
   const { runFanOutProgram } = await import('./fan-out/application.ts');
   await runFanOutProgram(process.argv[3] ?? '');

@@ -32,14 +32,14 @@ export class Provider {
   /** Listens on loopback until the run ends, and returns the URL. */
   async start(run: Run): Promise<string> {
     const server = createServer((request, response) => {
+      if (request.url === '/warm-up') return void response.end();
       const query = new URLSearchParams(request.url?.split('?')[1]);
       const tokens = Number(query.get('tokens'));
       if (!this.#admit({ atMs: performance.now(), topic: query.get('topic') ?? '', tokens })) {
         this.refused += 1;
-        response.writeHead(429, { 'retry-after': '1' }).end();
-        return;
+        return void response.writeHead(429, { 'retry-after': '1' }).end();
       }
-      setTimeout(() => response.end(JSON.stringify({ tokens })), 100 + (tokens % 201));
+      return void setTimeout(() => response.end(JSON.stringify({ tokens })), 100 + (tokens % 201));
     });
     await once(server.listen({ port: 0, host: '127.0.0.1' }), 'listening');
     run.defer(() => server.close().closeAllConnections());

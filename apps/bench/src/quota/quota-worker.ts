@@ -10,7 +10,7 @@ export interface QuotaWorkerSettings {
 }
 
 /** Consumes jobs, whose body is their true number of tokens, until the standard input closes. */
-export function runQuotaWorker(settingsJson: string): void {
+export async function runQuotaWorker(settingsJson: string): Promise<void> {
   const { urls, topic, provider, concurrency } = JSON.parse(settingsJson) as QuotaWorkerSettings;
   process.stdin.on('end', () => process.exit()).resume();
   const handle = async (job: Delivery<number>): Promise<void> => {
@@ -20,5 +20,7 @@ export function runQuotaWorker(settingsJson: string): void {
       throw new Snooze(Number(response.headers.get('retry-after')) * 1000, { scope: 'topic' });
     job.reportCost(JSON.parse(text) as { tokens: number });
   };
+  // Loading the HTTP client would delay only the first calls, and bring them closer to the later ones.
+  await fetch(`${provider}warm-up`);
   connect(urls).topic<number>(topic).consume(handle, { concurrency });
 }
