@@ -4,6 +4,7 @@ import type { PlainCommand, ReceiveOutcome, ReceiveRequest, Settled } from '@rrm
 import type { Outcome, ReadOutcome } from '@rrmq/raft';
 import type { Boot, Cluster } from '../cluster.ts';
 import type { Coverage } from '../coverage.ts';
+import { isQuotaTopic } from '../quota-topics.ts';
 import { InvariantViolated, ReadStale } from '../report.ts';
 
 /** Interval between checks for neglected requests. It is longer than the 20 ms after which a node retries a command. */
@@ -11,6 +12,9 @@ const CHECK_MS = 50;
 
 /** A former leader waits one second for the outcome of a command. The audit allows twice as long. */
 const DOUBT_MS = 2_000;
+
+/** A timed-out request may wait half a second for its turn under shared rates. The audit allows twice as long. */
+const TURN_MS = 1_000;
 
 type Settling = Extract<PlainCommand, { readonly kind: 'receive' | 'settle' }>;
 
@@ -105,7 +109,7 @@ export class LongPollAudit {
       case 'empty':
         this.#coverage.add('poll-empty');
         this.#checkFresh(poll.committed, `reported that ${topic} is empty`);
-        if (this.#boot.machine.available(topic) > 0)
+        if (isDeliverable(this.#boot, topic))
           this.#fail(topic, 'returned an empty response although messages are available');
         return this.#checkSettled(poll, outcome.settled);
       case 'refused':
@@ -215,7 +219,8 @@ export class LongPollAudit {
   #startTimer(poll: Poll, waitMs: number): void {
     poll.cancelTimer();
     poll.isOverdue = false;
-    poll.cancelTimer = this.#boot.process.timers.after(waitMs, () => (poll.isOverdue = true));
+    const dueMs = isQuotaTopic(poll.request.topic) ? waitMs + TURN_MS : waitMs;
+    poll.cancelTimer = this.#boot.process.timers.after(dueMs, () => (poll.isOverdue = true));
   }
 
   /** Checks that the node's state includes every entry that was committed before a request or read started. */
@@ -273,7 +278,7 @@ export class LongPollAudit {
     if (this.#findProposals(topic).length > 0) return undefined;
     if (core.role !== 'leader') return 'the node is not the leader';
     if (machine.isPurging(topic)) return undefined;
-    if (machine.available(topic) > 0) return 'messages are available';
+    if (isDeliverable(this.#boot, topic)) return 'messages are available';
     return isOverdue && this.#reads === 0 ? 'its wait has timed out' : undefined;
   }
 
@@ -281,5 +286,9 @@ export class LongPollAudit {
     this.#cluster.fail(new InvariantViolated(`${subject}: node ${this.#boot.core.id} ${what}`));
   }
 }
+
+/** A job that fits shared rates may still have to wait for the turn of its topic. */
+const isDeliverable = ({ machine }: Boot, topic: string): boolean =>
+  machine.available(topic) > 0 && !isQuotaTopic(topic);
 
 const hexOf = ({ token }: Delivery | Settlement): string => Buffer.from(token).toString('hex');

@@ -3,7 +3,7 @@ import type { DecodedPlainCommand, DecodedSettlement, TopicRate } from '@rrmq/qu
 import type { Coverage } from '../coverage.ts';
 import { QUOTA_OWNER, isQuotaTopic, parseEstimate } from '../quota-topics.ts';
 import { InvariantViolated } from '../report.ts';
-import type { Step } from './rules.ts';
+import { type Step, tokenWords } from './rules.ts';
 
 interface Start {
   readonly at: number;
@@ -14,14 +14,12 @@ interface Start {
 const priceOf = ({ unit, defaultCost = 0 }: TopicRate, { tokens }: Start): number =>
   unit === 'calls' ? 1 : (tokens ?? defaultCost);
 
-const toHex = (token: Uint8Array): string => Buffer.from(token).toString('hex');
-
 /**
  * Checks shared rates with an exact sliding window that has no slices, buckets or refunds. A job may start only if its
  * estimate fits beside what the jobs of the last period are known to cost, and only outside a pause.
  */
 export class QuotaAudit {
-  /** Every start in the sharing topics, by its lease token. */
+  /** Every start in the sharing topics, by its decoded lease token. */
   readonly #starts = new Map<string, Start>();
   readonly #coverage: Coverage;
   #pausedUntil = 0;
@@ -49,7 +47,7 @@ export class QuotaAudit {
       this.#pausedUntil = Math.max(this.#pausedUntil, at + delayMs);
       this.#coverage.add('shared-rate-paused');
     }
-    const start = this.#starts.get(toHex(token));
+    const start = this.#starts.get(token.join());
     if (start === undefined || cost === undefined) return;
     start.tokens = cost['tokens'];
     this.#coverage.add('cost-reported');
@@ -70,7 +68,7 @@ export class QuotaAudit {
       if (used + price >= 0.9 * limit) this.#coverage.add('shared-rate-used-up');
       if (price > limit) this.#coverage.add('cost-above-limit-started');
     }
-    this.#starts.set(toHex(token), start);
+    this.#starts.set(tokenWords(token).join(), start);
     return undefined;
   }
 }
