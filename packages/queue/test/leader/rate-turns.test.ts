@@ -275,6 +275,19 @@ describe('the log of a leader with shared rates', () => {
   });
 });
 
+it('ends the timed-out requests of a long line, although jobs keep fitting', async () => {
+  const world = await RateWorld.start({ rates: [{ ...CALLS, limit: 1000, burst: 1000 }] });
+  world.publish('a', repeat(500, 1));
+  const outcomes: string[] = [];
+  for (let count = 0; count < 200; count += 1) {
+    const request = { topic: 'a', max: 1, settle: [], waitMs: 0 };
+    world.leader.receives.receive(request, ({ kind }) => outcomes.push(kind));
+  }
+  world.pass(TURN_GRACE_MS + 100);
+  expect(outcomes).toHaveLength(200);
+  expect(outcomes.indexOf('empty')).toBeGreaterThan(20);
+});
+
 it('reports the time of the next turn to a frozen clock, and serves it after a jump', async () => {
   const world = await RateWorld.start();
   const { leader } = world;
