@@ -1,9 +1,14 @@
 import type { Delivery, QueueResult } from '@rrmq/queue';
-import type { DecodedPlainCommand, DecodedSettlement, TopicRate } from '@rrmq/queue/internal';
+import {
+  type DecodedPlainCommand,
+  type DecodedSettlement,
+  type TopicRate,
+  tokenWords,
+} from '@rrmq/queue/internal';
 import type { Coverage } from '../coverage.ts';
 import { QUOTA_OWNER, isQuotaTopic, parseEstimate } from '../quota-topics.ts';
 import { InvariantViolated } from '../report.ts';
-import { type Step, tokenWords } from './rules.ts';
+import type { Step } from './rules.ts';
 
 interface Start {
   readonly at: number;
