@@ -59,7 +59,8 @@ def test_every_setting_reaches_the_topic(client: rrmq.Client, target: rrmq.Topic
         alert_max_unattended=timedelta(hours=1),
         tags={"a": "b"},
     )
-    assert settings.keys() == rrmq.TopicSettings.__annotations__.keys()
+    # `rate_from` excludes `rate`, so `test_costs.py` covers it.
+    assert {*settings, "rate_from"} == rrmq.TopicSettings.__annotations__.keys()
     assert client.topics.ensure(name, **settings).settings == {
         "ordering": "fifo",
         "leaseMs": 2000,
