@@ -128,11 +128,11 @@ export const stepOptions = listNames('step');
 export const settingNames: readonly string[] = [
   ...new Set(topicSettings.map(({ path }) => path.replace(/\..*/, ''))),
 ];
-const settingPaths = topicSettings.flatMap(({ kind, path }) => {
-  if (kind !== 'rate' && kind !== 'rates') return path;
+const settingPaths = topicSettings.flatMap(({ kind: type, path }) => {
+  if (type !== 'rate' && type !== 'rates') return path;
   const names = [
     ...Object.keys(rateSchema.shape),
-    ...(kind === 'rates' ? ['unit', 'defaultCost'] : []),
+    ...(type === 'rates' ? ['unit', 'defaultCost'] : []),
   ];
   return [...names.map((name) => `${path}.${name}`), path];
 });

@@ -186,7 +186,7 @@ describe.each(BATCH_ENGINES)('a worker in %s', (engine) => {
 describe("the guide's handler", () => {
   it('fails a job with a permanent 429 after three snoozes, and completes the others', async () => {
     let goodCalls = 0;
-    const provider = createServer(({ url }, response) => {
+    await using provider = createServer(({ url }, response) => {
       // One of the good jobs meets a temporary 429.
       if (url === '/too-large' || ++goodCalls === 2)
         return void response.writeHead(429, { 'retry-after': '0.02' }).end();
@@ -194,7 +194,6 @@ describe("the guide's handler", () => {
       return void response.end(JSON.stringify({ content: url, usage }));
     });
     await once(provider.listen(0, '127.0.0.1'), 'listening');
-    using _server = { [Symbol.dispose]: () => provider.close().closeAllConnections() };
     const { port } = provider.address() as AddressInfo;
 
     const guide = new URL('../../../../docs/guides/ordering-and-rate-limits.md', import.meta.url);
