@@ -24,7 +24,10 @@ import { type Publishing, isList } from './publishing.ts';
 export const BYTES_MAX = BODY_BYTES_MAX - 1024 - RESULT_BYTES_MAX;
 
 /** A message that is published atomically with an ack. */
-export interface FollowUp<Body = unknown> extends Omit<NewMessage<Body>, 'recovered'> {
+export interface FollowUp<Body = unknown> extends Omit<
+  NewMessage<Body>,
+  'checkCost' | 'recovered'
+> {
   readonly topic: TopicTarget;
 }
 
