@@ -29,7 +29,7 @@ export const SMOKE = [
 /** The slow tests that best protect jobs and data. Every change must pass them. */
 const CORE = [
   'apps/node/test/chaos/kill-storm',
-  'apps/node/test/e2e/{backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
+  'apps/node/test/e2e/{ai-sdk-agents,backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
   'apps/node/test/e2e/{power-cut,python-sdk,restore,restore-from,snapshot,tokens,upgrade}',
   'apps/simulator/test/seed-sample',
   'packages/client/test/e2e/{consume,handler-rules,ordinary-handlers,publishing,steps}',
