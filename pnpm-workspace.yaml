@@ -8,6 +8,8 @@ packages:
 # Dependencies of published libraries use ranges. The lockfile pins them for this repository.
 catalogMode: strict
 catalog:
+  # Requires Node.js 22, like `ai`. Only an example uses them, and its tests are skipped on Node.js 20.
+  '@ai-sdk/openai': 4.0.149
   '@aws-sdk/client-s3': 3.1193.0
   '@aws-sdk/client-sns': 3.1183.0
   '@aws-sdk/client-sqs': 3.1193.0
@@ -33,6 +35,7 @@ catalog:
   '@types/cors': 2.8.19
   '@types/express': 5.0.6
   '@types/pg': 8.23.1
+  ai: 7.1.30
   ajv: 8.20.0
   ajv-formats: 3.0.1
   axe-core: 4.14.1

@@ -2,14 +2,15 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { type JobRef, RrmqError, type StoredMessage, connect } from '@rrmq/client';
+import { type JobRef, type JobStep, RrmqError, type StoredMessage, connect } from '@rrmq/client';
 import express, { type ErrorRequestHandler } from 'express';
 import * as z from 'zod';
-import { type Handover, chats, textSchema } from './agent.ts';
+import { type Approval, type Handover, defineChats, textSchema } from './chats.ts';
 
 /** By default, nginx closes a response that has been quiet for 60 seconds. */
 const KEEP_ALIVE_MS = 15_000;
 
+const chats = defineChats(process.argv[2] ?? 'chats');
 const client = connect(process.env['RRMQ_URL'] ?? 'http://127.0.0.1:7001');
 await client.topics.ensure(chats);
 const topic = client.topic(chats);
@@ -49,6 +50,32 @@ async function listJobs(chat: string, last?: string): Promise<string[]> {
   return last === undefined ? ids : [];
 }
 
+const requestSchema = z.object({
+  tool: z.string(),
+  input: z.unknown().optional(),
+  inputStep: z.string().optional(),
+});
+
+/** Returns the tool call that a signal wait describes. Large arguments are the result of another step. */
+async function readApproval(job: string, { name, description }: JobStep): Promise<Approval> {
+  const { tool, input, inputStep } = requestSchema.parse(description);
+  if (inputStep === undefined) return { signal: name, tool, input };
+  const steps = await topic.steps(job);
+  return { signal: name, tool, input: steps.find((step) => step.name === inputStep)?.result };
+}
+
+/** Yields a job's open approvals whenever they change. They come from its steps, because output can be dropped. */
+async function* watchApprovals(job: string, signal: AbortSignal): AsyncGenerator<Approval[]> {
+  let shown: string | undefined;
+  for await (const { state, steps } of topic.watch(job, { signal })) {
+    const waits = state === 'dead' || state === 'removed' ? [] : steps;
+    const open = waits.filter((step) => step.state === 'pending' && step.name.startsWith('approval-'));
+    const names = open.map(({ name }) => name).join();
+    if (names !== shown) yield await Promise.all(open.map((step) => readApproval(job, step)));
+    shown = names;
+  }
+}
+
 const app = express().use(express.json());
 app.use(express.static(fileURLToPath(new URL('page', import.meta.url))));
 
@@ -58,13 +85,13 @@ app.post('/chats/:chat/messages', async ({ params, body }, response) => {
 });
 
 const approvalSchema = z.object({
-  call: z.string().regex(/^[\d-]{1,60}$/),
+  signal: z.string().regex(/^approval-[\w-]{1,60}$/),
   isAllowed: z.boolean(),
 });
 
 app.post('/chats/:chat/approvals', async ({ params, body }, response) => {
-  const { call, isAllowed } = approvalSchema.parse(body);
-  await topic.signal({ dedupId: params.chat }, `approval-${call}`, isAllowed);
+  const { signal, isAllowed } = approvalSchema.parse(body);
+  await topic.signal({ dedupId: params.chat }, signal, isAllowed);
   response.status(204).end();
 });
 
@@ -77,12 +104,19 @@ app.get('/chats/:chat/output', async (request, response) => {
   // Without this header, nginx holds events back until its buffer is full.
   response.type('text/event-stream').set('X-Accel-Buffering', 'no').flushHeaders();
 
-  async function relayJob(job: string, after: string | undefined): Promise<void> {
+  async function write(text: string): Promise<void> {
+    if (!response.write(text)) await once(response, 'drain', { signal });
+  }
+
+  async function relayApprovals(job: string): Promise<void> {
+    for await (const approvals of watchApprovals(job, signal))
+      await write(`event: approvals\ndata: ${JSON.stringify(approvals)}\n\n`);
+  }
+
+  async function relayOutput(job: string, after: string | undefined): Promise<void> {
     // Cursors and sections belong to one job, so each event names its job.
-    const relay = async (event: string, data: { cursor: string }) => {
-      const text = `event: ${event}\nid: ${job}/${data.cursor}\ndata: ${JSON.stringify({ ...data, job })}\n\n`;
-      if (!response.write(text)) await once(response, 'drain', { signal });
-    };
+    const relay = (event: string, data: { cursor: string }) =>
+      write(`event: ${event}\nid: ${job}/${data.cursor}\ndata: ${JSON.stringify({ ...data, job })}\n\n`);
     const output = topic.output(job, {
       after,
       signal,
@@ -98,7 +132,7 @@ app.get('/chats/:chat/output', async (request, response) => {
     const [last, after] = typeof position === 'string' ? position.split('/') : [];
     const jobs = last ? [last] : await listJobs(request.params.chat);
     for (const job of jobs) {
-      await relayJob(job, job === last ? after : undefined);
+      await Promise.all([relayOutput(job, job === last ? after : undefined), relayApprovals(job)]);
       if (job === jobs.at(-1)) jobs.push(...(await listJobs(request.params.chat, job)));
     }
   } catch (error) {
@@ -106,6 +140,7 @@ app.get('/chats/:chat/output', async (request, response) => {
     if (!hasEnded(error)) throw error;
   } finally {
     clearInterval(keepAlive);
+    viewer.abort();
   }
   response.end('event: done\ndata: {}\n\n');
 });

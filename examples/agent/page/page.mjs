@@ -1,6 +1,8 @@
-/** @typedef {import('@rrmq/client').OutputEvent<import('../agent.ts').ChatEvent> & { job: string }} Output */
+/** @typedef {import('@rrmq/client').OutputEvent<import('../chats.ts').ChatEvent> & { job: string }} Output */
+/** @typedef {import('../chats.ts').Approval} Approval */
 
 const RECONNECT_MS = 1000;
+const OUTCOMES = { succeeded: 'succeeded', failed: 'failed', denied: 'was not allowed' };
 
 // The chat's ID is in the URL, so you can reload the page or open it in a second tab.
 const savedChat = new URLSearchParams(location.search).get('chat');
@@ -55,16 +57,33 @@ function addBubble({ job, section }, className) {
   return bubble;
 }
 
-/** @param {string} call */
-const createButtons = (call) =>
+/** @param {string} signal */
+const createButtons = (signal) =>
   [true, false].map((isAllowed) => {
     const button = document.createElement('button');
     button.textContent = isAllowed ? 'Allow' : 'Deny';
     button.addEventListener('click', () => {
-      post('approvals', { call, isAllowed }).catch(showError);
+      post('approvals', { signal, isAllowed }).catch(showError);
     });
     return button;
   });
+
+/** @param {Approval} approval */
+function createCard({ signal, tool, input }) {
+  const card = Object.assign(document.createElement('fieldset'), { id: signal });
+  const legend = Object.assign(document.createElement('legend'), { textContent: `Allow ${tool}?` });
+  const code = document.createElement('pre');
+  code.textContent = JSON.stringify(input, undefined, 2);
+  card.append(legend, ...(code.textContent === '{}' ? [] : [code]), ...createButtons(signal));
+  return card;
+}
+
+/** @param {Approval[]} approvals All calls that wait for a decision. */
+function showApprovals(approvals) {
+  const cards = approvals.map((each) => document.getElementById(each.signal) ?? createCard(each));
+  element('approvals').replaceChildren(...cards);
+  element('form').scrollIntoView({ block: 'nearest' });
+}
 
 /** @param {Output} output */
 function render(output) {
@@ -73,8 +92,8 @@ function render(output) {
     // All tokens from one run of a step have the same section.
     (findBubbles(output)[0] ?? addBubble(output, 'assistant')).append(value);
   } else {
-    const buttons = value.kind === 'approval' ? createButtons(value.call) : [];
-    addBubble(output, value.kind).append(value.text, ...buttons);
+    const text = 'text' in value ? value.text : `${value.tool} ${OUTCOMES[value.outcome]}.`;
+    addBubble(output, value.kind).append(text);
   }
   element('form').scrollIntoView({ block: 'nearest' });
 }
@@ -95,6 +114,9 @@ function listen(after) {
     return /** @type {Output} */ (parseJson(String(data)));
   };
   events.addEventListener('output', (event) => render(parse(event)));
+  events.addEventListener('approvals', ({ data }) => {
+    showApprovals(/** @type {Approval[]} */ (parseJson(String(data))));
+  });
   // A retry writes its reply again, so the partial reply must go.
   events.addEventListener('superseded', (event) => {
     for (const bubble of findBubbles(parse(event))) bubble.remove();
@@ -102,6 +124,7 @@ function listen(after) {
   events.addEventListener('truncated', () => showError('Part of this conversation is missing.'));
   events.addEventListener('done', () => {
     events.close();
+    showApprovals([]);
     isFollowing = false;
     // A message that arrived just as the conversation ended has started a new one.
     if (recipient && !document.querySelector(`[data-job="${recipient}"]`)) follow();

@@ -53,11 +53,11 @@ async function prepare(cluster: TestCluster) {
 interface Relayed {
   readonly job: string;
   readonly section: number;
-  readonly value?: string | { kind: string; text: string; call?: string };
+  readonly value?: string | { kind: string; text: string };
 }
 
 /** Reads a chat's events like a browser, but reconnects after every large value. */
-async function* readChat(url: string): AsyncGenerator<Relayed> {
+async function* readChat(url: string): AsyncGenerator<Relayed | { signal: string }[]> {
   for (let lastId = ''; ;) {
     const headers = { 'Last-Event-ID': lastId };
     const { body } = await fetch(url, { headers, signal: AbortSignal.timeout(PATIENCE_MS) });
@@ -110,7 +110,17 @@ describe("the agent's server and worker in examples", () => {
     let questions: { key: string; text: string }[] = [];
     const calls: string[] = [];
     let isKilled = false;
-    for await (const { job, section, value } of readChat(`${url}/chats/ada/output`)) {
+    for await (const event of readChat(`${url}/chats/ada/output`)) {
+      if (Array.isArray(event)) {
+        for (const { signal } of event.filter((each) => !calls.includes(each.signal))) {
+          // A late click on the first job's button must not decide the second call.
+          for (const call of calls) await post('approvals', { signal: call, isAllowed: false });
+          calls.push(signal);
+          await post('approvals', { signal, isAllowed: true });
+        }
+        continue;
+      }
+      const { job, section, value } = event;
       const key = `${job} ${section}`;
       jobs.add(job);
       if (value === undefined) {
@@ -118,12 +128,6 @@ describe("the agent's server and worker in examples", () => {
         questions = questions.filter((question) => question.key !== key);
       } else if (typeof value === 'string') sections.set(key, (sections.get(key) ?? '') + value);
       else if (value.kind === 'user') questions.push({ key, text: value.text });
-      else if (value.call !== undefined) {
-        // A late click on the first job's button must not decide the second call.
-        for (const call of calls) await post('approvals', { call, isAllowed: false });
-        calls.push(value.call);
-        await post('approvals', { call: value.call, isAllowed: true });
-      }
       if (value === ' “a2' && !isKilled) {
         isKilled = true;
         await worker.stop('SIGKILL');

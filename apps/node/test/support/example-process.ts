@@ -42,6 +42,7 @@ export function startExample(command: string, args: readonly string[], env: Node
         return stdout.split(text).length > times;
       });
     },
+    hasExited: () => child.exitCode !== null || child.signalCode !== null,
     write: (text: string) => void child.stdin.write(text),
     async stop(signal: NodeJS.Signals = 'SIGTERM') {
       child.kill(signal);
