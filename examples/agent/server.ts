@@ -67,13 +67,15 @@ async function readApproval(job: string, { name, description }: JobStep): Promis
 /** Yields a job's open approvals whenever they change. They come from its steps, because output can be dropped. */
 async function* watchApprovals(job: string, signal: AbortSignal): AsyncGenerator<Approval[]> {
   let shown: string | undefined;
-  for await (const { state, steps } of topic.watch(job, { signal })) {
-    const waits = state === 'dead' || state === 'removed' ? [] : steps;
-    const open = waits.filter((step) => step.state === 'pending' && step.name.startsWith('approval-'));
+  for await (const status of topic.watch(job, { signal })) {
+    if (['completed', 'dead', 'removed'].includes(status.state)) break;
+    const steps = status.truncated === true ? await topic.steps(job, { maxResultBytes: 1 }) : status.steps;
+    const open = steps.filter((step) => step.state === 'pending' && step.name.startsWith('approval-'));
     const names = open.map(({ name }) => name).join();
     if (names !== shown) yield await Promise.all(open.map((step) => readApproval(job, step)));
     shown = names;
   }
+  yield [];
 }
 
 const app = express().use(express.json());

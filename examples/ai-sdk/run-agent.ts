@@ -5,13 +5,12 @@
 import { createHash, randomUUID } from 'node:crypto';
 import { type Handler, RetryLater, type StepContext } from '@rrmq/client';
 import {
-  type AgentCallParameters,
   APICallError,
+  type InferGenerateOutput,
   type LanguageModel,
   type ModelMessage,
   type Output,
   type StepResult,
-  type Tool,
   type ToolApprovalResponse,
   type ToolExecutionOptions,
   ToolLoopAgent,
@@ -28,12 +27,21 @@ const JOIN_MS = 100;
 const JOIN_CHARACTERS_MAX = 16_384;
 const DESCRIPTION_BYTES_MAX = 16_384;
 
-type Job = Pick<Parameters<Handler>[0], 'emit' | 'step' | 'waitForSignal'>;
+/** The result of a tool with `replay: 'never'` whose worker has crashed during the call. */
+const INTERRUPTED = {
+  outcome: 'failed',
+  name: 'Error',
+  message: 'The call was interrupted, and may already have taken effect.',
+} as const;
+
+type Job = Pick<Parameters<Handler<unknown>>[0], 'emit' | 'step' | 'waitForSignal'>;
 type Context = Record<string, unknown>;
 type Model = ReturnType<typeof wrapLanguageModel>;
 type ModelParams = Parameters<Model['doStream']>[0];
 type ModelStream = Awaited<ReturnType<Model['doStream']>>['stream'];
 type Part = ModelStream extends ReadableStream<infer Each> ? Each : never;
+type Answer<Spec extends Output.Output> = [Spec] extends [never] ? string : InferGenerateOutput<Spec>;
+type Tool = ToolSet[string];
 type Settings = ToolLoopAgentSettings<unknown, ToolSet, Context, Output.Output>;
 
 /** A value in the job's output. A string is the next piece of the model's text. */
@@ -65,12 +73,12 @@ export interface AgentResult<Value, Tools extends ToolSet, Runtime extends Conte
  * Runs the agent until it has answered, and waits for a signal whenever a tool needs approval.
  * `name` prefixes the step names, so each run in one job needs its own. `options` are the agent's call options.
  */
-export async function runAgent<Options, Tools extends ToolSet, Runtime extends Context, Value>(
+export async function runAgent<Options, Tools extends ToolSet, Runtime extends Context, Spec extends Output.Output>(
   job: Job,
-  agent: ToolLoopAgent<Options, Tools, Runtime, Output.Output<Value>>,
+  agent: ToolLoopAgent<Options, Tools, Runtime, Spec>,
   prompt: string | ModelMessage[],
   { name = 'agent', options }: { name?: string; options?: Options } = {},
-): Promise<AgentResult<Value, Tools, Runtime>> {
+): Promise<AgentResult<Answer<Spec>, Tools, Runtime>> {
   const run = new DurableRun(job, name);
   // The wrappers keep the types of the tools and the output, which the compiler cannot follow.
   const settings = run.wrapSettings(agent.settings as unknown as Settings);
@@ -79,7 +87,7 @@ export async function runAgent<Options, Tools extends ToolSet, Runtime extends C
     typeof prompt === 'string' ? [{ role: 'user', content: prompt }] : [...prompt];
   const steps: StepResult<Tools, Runtime>[] = [];
   for (let next = prompt; ; next = [...messages]) {
-    const call = { prompt: next, options } as AgentCallParameters<Options, Tools, Runtime>;
+    const call = { prompt: next, options } as Parameters<typeof agent.stream>[0];
     const result = await durable.stream(call);
     for await (const part of result.stream) {
       if (part.type === 'error') throw part.error;
@@ -89,7 +97,7 @@ export async function runAgent<Options, Tools extends ToolSet, Runtime extends C
     messages.push(...responses);
     steps.push(...(await result.steps));
     const content = await run.requestApprovals(responses);
-    if (content.length === 0) return { output: await result.output, messages, steps };
+    if (content.length === 0) return { output: (await result.output) as Answer<Spec>, messages, steps };
     messages.push({ role: 'tool', content });
   }
 }
@@ -193,18 +201,28 @@ class DurableRun {
     if (tool.execute === undefined) return tool;
     const execute = async (input: unknown, options: ToolExecutionOptions<Context>) => {
       const { toolCallId } = options;
+      const name = this.#nameStep('tool', { toolName, toolCallId });
       const attempt = async ({ emit, signal }: StepContext) => {
         const abortSignal = joinSignals(signal, options.abortSignal);
-        const result = await callTool(() => tool.execute?.(input, { ...options, abortSignal }));
+        const mayRun = tool.replay !== 'never' || (await this.#isFirstRun(name));
+        const result = mayRun
+          ? await callTool(() => tool.execute?.(input as never, { ...options, abortSignal }))
+          : INTERRUPTED;
         emit({ kind: 'tool', tool: toolName, toolCallId, outcome: result.outcome });
         return result;
       };
-      const name = this.#nameStep('tool', { toolName, toolCallId });
       const result = await this.#job.step(name, attempt, { maxFailures: 1 });
       if (result.outcome === 'succeeded') return result.output;
       throw Object.assign(new Error(result.message), { name: result.name });
     };
     return { ...tool, execute };
+  }
+
+  /** Records that a step has started, and returns whether no earlier run has done so. */
+  async #isFirstRun(name: string): Promise<boolean> {
+    let isFirst = false;
+    await this.#job.step(`${name}:start`, () => (isFirst = true));
+    return isFirst;
   }
 
   /** Parallel calls can start in any order, so a name depends on the call's ID. Providers reuse IDs, and some are long. */

@@ -1,7 +1,7 @@
 // The worker of the AI SDK tests in apps/node/test/e2e. Each job names a mock provider and the agent's settings.
 import { createOpenAI } from '@ai-sdk/openai';
 import { type Handler, connect } from '@rrmq/client';
-import { type ModelMessage, Output, ToolLoopAgent, tool } from 'ai';
+import { type LanguageModel, type ModelMessage, Output, ToolLoopAgent, tool } from 'ai';
 import * as z from 'zod';
 import { runAgent } from '../ai-sdk/run-agent.ts';
 
@@ -23,7 +23,7 @@ type Job = Parameters<Handler<Task>>[0];
 
 function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) {
   const provider = createOpenAI({ baseURL: url, apiKey: 'test' });
-  const model = provider[api]('gpt-5-mini');
+  const pick = (id: string): LanguageModel => (api === 'chat' ? provider.chat(id) : provider(id));
   /** Each tool calls the mock, which counts the calls and can hold them. */
   const report = async (name: string, input: unknown) => {
     const init = { method: 'POST', body: JSON.stringify(input) };
@@ -31,11 +31,11 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
   };
   const order = z.object({ order: z.number() });
   return new ToolLoopAgent({
-    model,
+    model: pick('gpt-5-mini'),
     ...(isStructured === true && { output: Output.object({ schema: z.object({ refunded: z.number() }) }) }),
     ...(timeoutMs !== undefined && { timeout: { stepMs: timeoutMs } }),
     // A model from this hook must not escape the steps.
-    prepareStep: ({ stepNumber }) => (stepNumber === 1 ? { model: provider[api]('gpt-5') } : {}),
+    prepareStep: ({ stepNumber }) => (stepNumber === 1 ? { model: pick('gpt-5') } : {}),
     repairToolCall: async ({ toolCall }) => ({
       ...toolCall,
       input: await report('repair', toolCall.input),
@@ -59,6 +59,11 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
       refund: tool({
         inputSchema: order.extend({ note: z.string().optional() }),
         execute: (input) => report('refund', input),
+      }),
+      charge: tool({
+        inputSchema: order,
+        replay: 'never',
+        execute: (input) => report('charge', input),
       }),
       cancel: tool({
         inputSchema: z.object({ orders: z.array(z.number()).transform((all) => new Set(all)) }),

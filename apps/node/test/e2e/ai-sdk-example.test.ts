@@ -87,6 +87,23 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     expect(listEvents(output)).toEqual(listEvents(calmOutput));
   });
 
+  it("does not repeat an interrupted call of a tool with replay: 'never'", async () => {
+    await using agents = await startAgents();
+    using mock = await startMockOpenAi(
+      (_, order) => (order <= 2 ? { calls: [{ name: 'charge', input: { order } }] } : { tokens: ['Done.'] }),
+      (_, count) => (count === 2 ? createGate().opened.then(String) : 'charged'),
+    );
+    const id = await agents.start({ url: mock.url });
+    await until('the second call runs', () => mock.toolCalls.length === 2);
+    await agents.replaceWorker();
+    await agents.finish(id);
+    expect(mock.toolCalls).toHaveLength(2);
+    expect(mock.requests.slice(-1).flatMap(listToolResults)).toEqual([
+      'charged',
+      expect.stringContaining('may already have taken effect'),
+    ]);
+  });
+
   it('holds no slot and no connection for 500 agents that wait for an approval', async () => {
     await using agents = await startAgents();
     using mock = await startMockOpenAi((request) =>
