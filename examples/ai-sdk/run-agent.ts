@@ -136,7 +136,8 @@ class DurableRun {
           ...(repair && {
             repairToolCall: (invalid) => {
               const name = this.#nameStep('repair', invalid.toolCall);
-              return this.#job.step(name, () => repair(invalid), { maxFailures: 1 });
+              const run = (): unknown => repair(invalid);
+              return this.#job.step(name, run, { maxFailures: 1 });
             },
           }),
         } as Awaited<ReturnType<NonNullable<Settings['prepareCall']>>>;
