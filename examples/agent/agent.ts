@@ -1,7 +1,14 @@
 // The topic and the durable handler of the agent.
 import { randomUUID } from 'node:crypto';
 import * as z from 'zod';
-import { type ChatJob, DAY_MS, defineChats, readMessage, rollOver, shouldRollOver } from './chats.ts';
+import {
+  type ChatJob,
+  DAY_MS,
+  defineChats,
+  readMessage,
+  rollOver,
+  shouldRollOver,
+} from './chats.ts';
 import { type Message, askModel, tools } from './model.ts';
 
 export const chats = defineChats<Message>('chats');

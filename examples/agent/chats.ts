@@ -67,8 +67,8 @@ export async function rollOver<Entry>(
 ): Promise<void> {
   // Once this loop has ended, the job refuses further messages, and their senders wait for the next job.
   for await (const text of listen(job, 0)) unread.push(text);
-  while (history.length > 1 && JSON.stringify(history).length > HISTORY_CHARACTERS_MAX)
-    history.splice(0, Math.floor(history.length / 2));
+  while (JSON.stringify(history).length > HISTORY_CHARACTERS_MAX)
+    history.splice(0, Math.ceil(history.length / 2));
   const handover = { history, unread, previous: job.id };
   job.publish(chats, handover, { dedupId: job.dedupId, dedupUntil: 'finished' });
 }

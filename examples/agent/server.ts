@@ -69,8 +69,11 @@ async function* watchApprovals(job: string, signal: AbortSignal): AsyncGenerator
   let shown: string | undefined;
   for await (const status of topic.watch(job, { signal })) {
     if (['completed', 'dead', 'removed'].includes(status.state)) break;
-    const steps = status.truncated === true ? await topic.steps(job, { maxResultBytes: 1 }) : status.steps;
-    const open = steps.filter((step) => step.state === 'pending' && step.name.startsWith('approval-'));
+    const steps =
+      status.truncated === true ? await topic.steps(job, { maxResultBytes: 1 }) : status.steps;
+    const open = steps.filter(
+      (step) => step.state === 'pending' && step.name.startsWith('approval-'),
+    );
     const names = open.map(({ name }) => name).join();
     if (names !== shown) yield await Promise.all(open.map((step) => readApproval(job, step)));
     shown = names;
@@ -107,6 +110,7 @@ app.get('/chats/:chat/output', async (request, response) => {
   response.type('text/event-stream').set('X-Accel-Buffering', 'no').flushHeaders();
 
   async function write(text: string): Promise<void> {
+    signal.throwIfAborted();
     if (!response.write(text)) await once(response, 'drain', { signal });
   }
 
@@ -118,7 +122,9 @@ app.get('/chats/:chat/output', async (request, response) => {
   async function relayOutput(job: string, after: string | undefined): Promise<void> {
     // Cursors and sections belong to one job, so each event names its job.
     const relay = (event: string, data: { cursor: string }) =>
-      write(`event: ${event}\nid: ${job}/${data.cursor}\ndata: ${JSON.stringify({ ...data, job })}\n\n`);
+      write(
+        `event: ${event}\nid: ${job}/${data.cursor}\ndata: ${JSON.stringify({ ...data, job })}\n\n`,
+      );
     const output = topic.output(job, {
       after,
       signal,

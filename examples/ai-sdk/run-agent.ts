@@ -26,6 +26,8 @@ const JOIN_MS = 100;
 /** Keeps a joined value far below its limit of 1 MiB. */
 const JOIN_CHARACTERS_MAX = 16_384;
 const DESCRIPTION_BYTES_MAX = 16_384;
+/** Bounds a faulty `Retry-After`. A daily quota can ask for a wait of this length. */
+const RETRY_AFTER_MS_MAX = 86_400_000;
 
 /** The result of a tool with `replay: 'never'` whose worker has crashed during the call. */
 const INTERRUPTED = {
@@ -40,7 +42,9 @@ type Model = ReturnType<typeof wrapLanguageModel>;
 type ModelParams = Parameters<Model['doStream']>[0];
 type ModelStream = Awaited<ReturnType<Model['doStream']>>['stream'];
 type Part = ModelStream extends ReadableStream<infer Each> ? Each : never;
-type Answer<Spec extends Output.Output> = [Spec] extends [never] ? string : InferGenerateOutput<Spec>;
+type Answer<Spec extends Output.Output> = [Spec] extends [never]
+  ? string
+  : InferGenerateOutput<Spec>;
 type Tool = ToolSet[string];
 type Settings = ToolLoopAgentSettings<unknown, ToolSet, Context, Output.Output>;
 
@@ -73,7 +77,12 @@ export interface AgentResult<Value, Tools extends ToolSet, Runtime extends Conte
  * Runs the agent until it has answered, and waits for a signal whenever a tool needs approval.
  * `name` prefixes the step names, so each run in one job needs its own. `options` are the agent's call options.
  */
-export async function runAgent<Options, Tools extends ToolSet, Runtime extends Context, Spec extends Output.Output>(
+export async function runAgent<
+  Options,
+  Tools extends ToolSet,
+  Runtime extends Context,
+  Spec extends Output.Output,
+>(
   job: Job,
   agent: ToolLoopAgent<Options, Tools, Runtime, Spec>,
   prompt: string | ModelMessage[],
@@ -97,7 +106,8 @@ export async function runAgent<Options, Tools extends ToolSet, Runtime extends C
     messages.push(...responses);
     steps.push(...(await result.steps));
     const content = await run.requestApprovals(responses);
-    if (content.length === 0) return { output: (await result.output) as Answer<Spec>, messages, steps };
+    if (content.length === 0)
+      return { output: (await result.output) as Answer<Spec>, messages, steps };
     messages.push({ role: 'tool', content });
   }
 }
@@ -121,7 +131,7 @@ class DurableRun {
       onError: settings.onError ?? (() => undefined),
       // The agent's own hooks run first, because they can replace the model and the tools.
       prepareCall: async (given) => {
-        const call = (await settings.prepareCall?.(given)) ?? given;
+        const call = ((await settings.prepareCall?.(given)) ?? given) as Settings;
         const tools = Object.entries(call.tools ?? {});
         const repair = call.repairToolCall ?? call.experimental_repairToolCall;
         return {
@@ -189,7 +199,7 @@ class DurableRun {
         wrapStream: async ({ model, params }) => {
           const parts = await this.#job.step(
             `${this.#prefix}:model-${++this.#turn}`,
-            (step) => callModel(model, params, step).catch(throwModelError),
+            (step): Promise<unknown> => callModel(model, params, step).catch(throwModelError),
             { retryOn: (error) => params.abortSignal?.aborted !== true && isRetryable(error) },
           );
           return { stream: toStream(parts as Part[]) };
@@ -298,16 +308,18 @@ function isRetryable(error: unknown): boolean {
 /** Throws the error of a model call, with the delay that the provider has asked for. */
 function throwModelError(error: unknown): never {
   // The AI Gateway wraps the error that has the response.
-  const response = [error, (error as Error | undefined)?.cause].find(APICallError.isInstance);
+  const response = [error, (error as Error | undefined)?.cause].find((each) => APICallError.isInstance(each));
   if (response === undefined) throw error;
   // A recorded error has limited room, and the prompt could displace the status code.
   Object.assign(response, { requestBodyValues: undefined });
   const { 'retry-after': after = '', 'retry-after-ms': afterMs = '' } =
     response.responseHeaders ?? {};
   const delays = [Number(afterMs), Number(after) * 1000, Date.parse(after) - Date.now()];
-  const delayMs = delays.find((each) => each > 0 && each < 365 * 86_400_000);
+  const delayMs = delays.find((each) => each > 0);
   if (delayMs === undefined || !isRetryable(error)) throw error;
-  throw new RetryLater(Math.ceil(delayMs), response.message, { cause: error });
+  throw new RetryLater(Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX), response.message, {
+    cause: error,
+  });
 }
 
 /** Runs a tool. The AI SDK shows a tool's error to the model, so the error is recorded in full, as a result. */

@@ -1,7 +1,13 @@
 // Answers the chat page of ../agent with an AI SDK agent. See ../README.md for how to run it.
 import { type Handler, connect } from '@rrmq/client';
 import type { ModelMessage } from 'ai';
-import { type Handover, defineChats, readMessage, rollOver, shouldRollOver } from '../agent/chats.ts';
+import {
+  type Handover,
+  defineChats,
+  readMessage,
+  rollOver,
+  shouldRollOver,
+} from '../agent/chats.ts';
 import { agent } from './agent.ts';
 import { runAgent } from './run-agent.ts';
 

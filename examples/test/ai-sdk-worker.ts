@@ -32,7 +32,9 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
   const order = z.object({ order: z.number() });
   return new ToolLoopAgent({
     model: pick('gpt-5-mini'),
-    ...(isStructured === true && { output: Output.object({ schema: z.object({ refunded: z.number() }) }) }),
+    ...(isStructured === true && {
+      output: Output.object({ schema: z.object({ refunded: z.number() }) }),
+    }),
     ...(timeoutMs !== undefined && { timeout: { stepMs: timeoutMs } }),
     // A model from this hook must not escape the steps.
     prepareStep: ({ stepNumber }) => (stepNumber === 1 ? { model: pick('gpt-5') } : {}),
@@ -68,7 +70,9 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
       cancel: tool({
         inputSchema: z.object({ orders: z.array(z.number()).transform((all) => new Set(all)) }),
         needsApproval: true,
-        execute: async ({ orders }) => void (await report('cancel', [...orders])),
+        execute: async ({ orders }) => {
+ await report('cancel', [...orders]);
+ },
       }),
       fail: tool({
         inputSchema: order,
@@ -93,12 +97,15 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
 }
 
 async function runPlain(agent: ReturnType<typeof createAgent>): Promise<unknown> {
-  for (const messages: ModelMessage[] = [{ role: 'user', content: 'Help me.' }]; ; ) {
+  for (const messages: ModelMessage[] = [{ role: 'user', content: 'Help me.' }]; ;) {
     const result = await agent.stream({ messages });
     messages.push(...(await result.responseMessages));
     const content = (await result.finalStep).content
       .filter((part) => part.type === 'tool-approval-request')
-      .map(({ approvalId }) => ({ type: 'tool-approval-response', approvalId, approved: true }) as const);
+      .map(
+        ({ approvalId }) =>
+          ({ type: 'tool-approval-response', approvalId, approved: true }) as const,
+      );
     if (content.length === 0) return result.output;
     messages.push({ role: 'tool', content });
   }
@@ -120,7 +127,9 @@ function dieAfterEachStep(job: Job): Parameters<typeof runAgent>[0] {
 
 async function handle(job: Job): Promise<unknown> {
   if (job.body.countsSockets === true)
-    return { output: process.getActiveResourcesInfo().filter((kind) => kind.startsWith('TCP')).length };
+    return {
+      output: process.getActiveResourcesInfo().filter((kind) => kind.startsWith('TCP')).length,
+    };
   const agent = createAgent(job.body);
   if (job.body.isPlain === true) return { output: await runPlain(agent) };
   try {

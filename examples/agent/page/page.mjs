@@ -62,8 +62,9 @@ const createButtons = (signal) =>
   [true, false].map((isAllowed) => {
     const button = document.createElement('button');
     button.textContent = isAllowed ? 'Allow' : 'Deny';
-    button.addEventListener('click', () => {
-      post('approvals', { signal, isAllowed }).catch(showError);
+    button.addEventListener('click', ({ detail }) => {
+      // The second click of a double click could hit the next card, which has moved up.
+      if (detail <= 1) post('approvals', { signal, isAllowed }).catch(showError);
     });
     return button;
   });

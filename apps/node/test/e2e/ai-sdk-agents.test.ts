@@ -1,7 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { until } from '@rrmq/test-support/until';
 import { type Agents, describeWithAiSdk, joinText, startAgents } from '../support/ai-sdk-agents.ts';
-import { type ModelRequest, type Reply, createGate, listToolResults, startMockOpenAi } from '../support/mock-openai.ts';
+import {
+  type ModelRequest,
+  type Reply,
+  createGate,
+  listToolResults,
+  startMockOpenAi,
+} from '../support/mock-openai.ts';
 
 const refund = (order: number, note?: string) => ({ name: 'refund', input: { order, note } });
 
@@ -11,7 +17,8 @@ const callOnce =
   (request: ModelRequest): Reply =>
     listToolResults(request).length === 0 ? { calls } : { tokens: ['Done.'] };
 
-const lastResults = ({ requests }: { requests: ModelRequest[] }) => requests.slice(-1).flatMap(listToolResults);
+const lastResults = ({ requests }: { requests: ModelRequest[] }) =>
+  requests.slice(-1).flatMap(listToolResults);
 
 describeWithAiSdk('the AI SDK adapter in examples', () => {
   let agents: Agents;
@@ -36,12 +43,17 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
       using plain = await startMockOpenAi(script, runTool);
       using mock = await startMockOpenAi(script, runTool);
       const task = { api, isStructured: true };
-      const expected = await agents.finish(await agents.start({ ...task, url: plain.url, isPlain: true }));
+      const expected = await agents.finish(
+        await agents.start({ ...task, url: plain.url, isPlain: true }),
+      );
       expect(expected).toEqual({ output: { refunded: 25 } });
 
       const id = await agents.start({ ...task, url: mock.url });
       // The approver sees the model's JSON, although the schema of `cancel` turns the list into a set.
-      for (const [tool, input] of [['refund', { order: 1 }], ['cancel', { orders: [1, 2] }]]) {
+      for (const [tool, input] of [
+        ['refund', { order: 1 }],
+        ['cancel', { orders: [1, 2] }],
+      ]) {
         const [approval] = await agents.awaitApprovals(id);
         expect(approval?.description).toEqual({ tool, toolCallId: 'call_0', input });
         await agents.topic.signal(id, approval?.name ?? '', true);
@@ -50,7 +62,12 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
       expect(mock.requests).toEqual(plain.requests);
       expect(mock.toolCalls).toEqual(plain.toolCalls);
       expect(mock.toolCalls.filter((call) => call.startsWith('fail'))).toHaveLength(1);
-      expect(await agents.readOutput(id)).toContainEqual({ kind: 'tool', tool: 'fail', toolCallId: 'call_0', outcome: 'failed' });
+      expect(await agents.readOutput(id)).toContainEqual({
+        kind: 'tool',
+        tool: 'fail',
+        toolCallId: 'call_0',
+        outcome: 'failed',
+      });
     },
   );
 
@@ -64,12 +81,16 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
       return call;
     });
     await agents.finish(await agents.start({ url: mock.url }));
-    expect(lastResults(mock).map(String).toSorted()).toEqual(ids.map((_, order) => `track {"order":${order}}`));
+    expect(lastResults(mock).map(String).toSorted()).toEqual(
+      ids.map((_, order) => `track {"order":${order}}`),
+    );
   });
 
   it('shows the model an image of 900 KB that a tool has returned', async () => {
     using mock = await startMockOpenAi(callOnce({ name: 'photograph', input: { order: 1 } }));
-    expect(await agents.finish(await agents.start({ url: mock.url }))).toMatchObject({ output: 'Done.' });
+    expect(await agents.finish(await agents.start({ url: mock.url }))).toMatchObject({
+      output: 'Done.',
+    });
     const image = Buffer.from(Uint8Array.from({ length: 900_000 }, (_, index) => index % 251));
     expect(lastResults(mock)).toMatchObject([
       [{ type: 'input_image', image_url: `data:image/png;base64,${image.toString('base64')}` }],
@@ -82,21 +103,28 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     const rest = Array.from({ length: 2000 }, (_, index) => ` ${index}`);
     using mock = await startMockOpenAi(() => ({ tokens: ['Hello', gate.opened, ...rest] }));
     const id = await agents.start({ url: mock.url });
-    await until('the first token is shown', async () => joinText(await agents.readOutput(id)) === 'Hello');
+    await until(
+      'the first token is shown',
+      async () => joinText(await agents.readOutput(id)) === 'Hello',
+    );
     gate.open();
     const text = `Hello${rest.join('')}`;
     expect(await agents.finish(id)).toMatchObject({ output: text });
     const values = await agents.readOutput(id);
     expect(joinText(values)).toBe(text);
     expect(values.length).toBeLessThan(rest.length / 4);
-    expect(JSON.stringify((await agents.topic.steps(id))[0]?.result).length).toBeLessThan(2 * text.length);
+    expect(JSON.stringify((await agents.topic.steps(id))[0]?.result).length).toBeLessThan(
+      2 * text.length,
+    );
   });
 
   describe('approvals', () => {
     it('are not given by an earlier, a guessed or an invalid signal', async () => {
       const gate = createGate();
       using mock = await startMockOpenAi((_, count) =>
-        count <= 2 ? { tokens: ['A refund.', gate.opened], calls: [refund(count)] } : { tokens: ['Done.'] },
+        count <= 2
+          ? { tokens: ['A refund.', gate.opened], calls: [refund(count)] }
+          : { tokens: ['Done.'] },
       );
       const id = await agents.start({ url: mock.url });
       for (const name of ['approval', 'approval-1', 'approval-call_0', `approval-${id}`])
@@ -119,16 +147,27 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     });
 
     it('of parallel calls are open together, and are decided separately', async () => {
-      using mock = await startMockOpenAi(callOnce(refund(1), refund(2), { name: 'track', input: { order: 3 } }));
+      using mock = await startMockOpenAi(
+        callOnce(refund(1), refund(2), { name: 'track', input: { order: 3 } }),
+      );
       const id = await agents.start({ url: mock.url });
       for (const { name, description } of (await agents.awaitApprovals(id, 2)).toReversed())
         await agents.topic.signal(id, name, JSON.stringify(description).includes('"order":2'));
       await agents.finish(id);
       expect(mock.toolCalls).toEqual(['track {"order":3}', 'refund {"order":2}']);
-      expect(await agents.readOutput(id)).toContainEqual({ kind: 'tool', tool: 'refund', toolCallId: 'call_0', outcome: 'denied' });
+      expect(await agents.readOutput(id)).toContainEqual({
+        kind: 'tool',
+        tool: 'refund',
+        toolCallId: 'call_0',
+        outcome: 'denied',
+      });
     });
 
-    const overheadBytes = JSON.stringify({ tool: 'refund', toolCallId: 'call_0', input: refund(1, '').input }).length;
+    const overheadBytes = JSON.stringify({
+      tool: 'refund',
+      toolCallId: 'call_0',
+      input: refund(1, '').input,
+    }).length;
     it.each([
       ['just fit', 'x'.repeat(16_384 - overheadBytes), true],
       ['are one byte too large', 'x'.repeat(16_385 - overheadBytes), false],
@@ -154,7 +193,9 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
   describe('a failed model call', () => {
     it('is final with status 400, and a redrive repeats only that call', async () => {
       const script = callOnce({ name: 'track', input: { order: 1 } });
-      using mock = await startMockOpenAi((request, count) => (count === 2 ? { status: 400 } : script(request)));
+      using mock = await startMockOpenAi((request, count) =>
+        count === 2 ? { status: 400 } : script(request),
+      );
       const id = await agents.start({ url: mock.url });
       await expect(agents.finish(id)).rejects.toThrow('The mock has failed.');
       expect(mock.requests).toHaveLength(2);
@@ -170,16 +211,19 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
       [500, {}, 4],
       [429, { 'Retry-After-Ms': '1' }, 4],
       [503, { 'Retry-After': 'soon' }, 4],
-    ])('with status %i and %j gives the handler its error after %i requests', async (status, headers, count) => {
-      using mock = await startMockOpenAi(() => ({ status, headers }));
-      const id = await agents.start({ url: mock.url, catches: true });
-      await until('the job has completed', async () => {
-        await agents.advance(1);
-        return (await agents.topic.message(id)).state === 'completed';
-      });
-      expect(await agents.finish(id)).toEqual({ name: 'AI_APICallError', statusCode: status });
-      expect(mock.requests).toHaveLength(count);
-    });
+    ])(
+      'with status %i and %j gives the handler its error after %i requests',
+      async (status, headers, count) => {
+        using mock = await startMockOpenAi(() => ({ status, headers }));
+        const id = await agents.start({ url: mock.url, catches: true });
+        await until('the job has completed', async () => {
+          await agents.advance(1);
+          return (await agents.topic.message(id)).state === 'completed';
+        });
+        expect(await agents.finish(id)).toEqual({ name: 'AI_APICallError', statusCode: status });
+        expect(mock.requests).toHaveLength(count);
+      },
+    );
 
     it.each([
       ['seconds', () => '3600'],
@@ -189,7 +233,10 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
         count === 1 ? { status: 429, headers: { 'Retry-After': header() } } : { tokens: ['Done.'] },
       );
       const id = await agents.start({ url: mock.url });
-      await until('the job waits', async () => (await agents.topic.message(id)).state === 'waiting');
+      await until(
+        'the job waits',
+        async () => (await agents.topic.message(id)).state === 'waiting',
+      );
       const [step] = await agents.topic.steps(id);
       const delayMs = Date.parse(step?.until ?? '') - (await agents.now()).getTime();
       expect(Math.ceil(delayMs / 120_000)).toBe(30);
@@ -198,7 +245,11 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
       expect(await agents.finish(id)).toMatchObject({ output: 'Done.' });
     });
 
-    it.each(['responses', 'chat'].flatMap((api) => (['end', 'reset', 'error'] as const).map((breaks) => ({ api, breaks }))))(
+    it.each(
+      ['responses', 'chat'].flatMap((api) =>
+        (['end', 'reset', 'error'] as const).map((breaks) => ({ api, breaks })),
+      ),
+    )(
       'is retried without duplicate text if a stream of the $api API breaks with "$breaks"',
       async ({ api, breaks }) => {
         const gate = createGate();
@@ -206,7 +257,10 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
           count === 1 ? { tokens: ['Half', gate.opened], breaks } : { tokens: ['Whole.'] },
         );
         const id = await agents.start({ url: mock.url, api });
-        await until('half of the text is shown', async () => joinText(await agents.readOutput(id)) === 'Half');
+        await until(
+          'half of the text is shown',
+          async () => joinText(await agents.readOutput(id)) === 'Half',
+        );
         gate.open();
         expect(await agents.finish(id)).toEqual({ output: 'Whole.', tokens: 10 });
         expect(await agents.readOutput(id)).toEqual(['Whole.']);

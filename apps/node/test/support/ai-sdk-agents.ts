@@ -9,7 +9,8 @@ import { startExample } from './example-process.ts';
 const LEASE_MS = 600_000;
 
 /** The AI SDK requires Node.js 22. */
-export const describeWithAiSdk = Number.parseInt(process.versions.node) >= 22 ? describe : describe.skip;
+export const describeWithAiSdk =
+  Number.parseInt(process.versions.node) >= 22 ? describe : describe.skip;
 
 export async function startAgents() {
   const queue = await startEmbedded({ frozenAt: Date.now() });
@@ -22,7 +23,9 @@ export async function startAgents() {
   });
   const topic = client.topic<object, { output?: unknown; tokens?: number }>('agents');
   const startWorker = () =>
-    startExample(process.execPath, ['--import', 'tsx', 'test/ai-sdk-worker.ts'], { RRMQ_URL: queue.url });
+    startExample(process.execPath, ['--import', 'tsx', 'test/ai-sdk-worker.ts'], {
+      RRMQ_URL: queue.url,
+    });
   let worker = startWorker();
   const advance = (ms: number) => queue.advance(ms, { waitForConsumers: false });
   const listApprovals = async (id: string) =>
@@ -49,7 +52,8 @@ export async function startAgents() {
       const superseded = new Set<number>();
       const onSuperseded = ({ section }: { section: number }) => void superseded.add(section);
       const events = [];
-      for await (const event of topic.output(id, { follow: false, onSuperseded })) events.push(event);
+      for await (const event of topic.output(id, { follow: false, onSuperseded }))
+        events.push(event);
       return events.filter(({ section }) => !superseded.has(section)).map(({ value }) => value);
     },
     /** Kills the worker, lets its leases expire, and starts another one. */

@@ -51,7 +51,13 @@ const RESPONSES = {
       ['added', 'done'].map((phase) => ({
         type: `response.output_item.${phase}`,
         output_index: index + 1,
-        item: { ...call, type: 'function_call', id: `fc_${index}`, call_id: call.id, status: 'completed' },
+        item: {
+          ...call,
+          type: 'function_call',
+          id: `fc_${index}`,
+          call_id: call.id,
+          status: 'completed',
+        },
       })),
     ),
     { type: 'response.completed', response: { usage: { input_tokens: 7, output_tokens: 3 } } },
@@ -59,11 +65,15 @@ const RESPONSES = {
 };
 
 const CHAT = {
-  start: () => [{ id: 'chat_1', created: 1, choices: [{ index: 0, delta: { role: 'assistant' } }] }],
+  start: () => [
+    { id: 'chat_1', created: 1, choices: [{ index: 0, delta: { role: 'assistant' } }] },
+  ],
   token: (content: string) => ({ choices: [{ index: 0, delta: { content } }] }),
   end: (reply: Reply) => [
     ...listCalls(reply).map(({ id, ...call }, index) => ({
-      choices: [{ index: 0, delta: { tool_calls: [{ index, id, type: 'function', function: call }] } }],
+      choices: [
+        { index: 0, delta: { tool_calls: [{ index, id, type: 'function', function: call }] } },
+      ],
     })),
     {
       choices: [{ index: 0, delta: {}, finish_reason: reply.calls ? 'tool_calls' : 'stop' }],
@@ -72,7 +82,11 @@ const CHAT = {
   ],
 };
 
-async function sendReply(response: ServerResponse, reply: Reply, api: typeof CHAT | typeof RESPONSES) {
+async function sendReply(
+  response: ServerResponse,
+  reply: Reply,
+  api: typeof CHAT | typeof RESPONSES,
+) {
   const error = { message: 'The mock has failed.', type: 'server_error', code: 'mock' };
   if (reply.status !== undefined) {
     response.writeHead(reply.status, reply.headers).end(JSON.stringify({ error }));
