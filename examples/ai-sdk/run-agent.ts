@@ -98,16 +98,12 @@ export async function runAgent<
   for (let next = prompt; ; next = [...messages]) {
     const call = { prompt: next, options } as Parameters<typeof agent.stream>[0];
     const result = await durable.stream(call);
-    for await (const part of result.stream) {
-      if (part.type === 'error') throw part.error;
-      if (part.type === 'abort') throw new Error(`The agent was aborted: ${part.reason}`);
-    }
+    for await (const part of result.stream) if (part.type === 'error') throw part.error;
     const responses = await result.responseMessages;
     messages.push(...responses);
     steps.push(...(await result.steps));
     const content = await run.requestApprovals(responses);
-    if (content.length === 0)
-      return { output: (await result.output) as Answer<Spec>, messages, steps };
+    if (content.length === 0) return { output: await result.output, messages, steps };
     messages.push({ role: 'tool', content });
   }
 }
@@ -117,6 +113,7 @@ class DurableRun {
   readonly #job: Job;
   readonly #prefix: string;
   readonly #uses = new Map<string, number>();
+  #timeoutMs: number | undefined;
   #turn = 0;
 
   constructor(job: Job, prefix: string) {
@@ -134,8 +131,16 @@ class DurableRun {
         const call = ((await settings.prepareCall?.(given)) ?? given) as Settings;
         const tools = Object.entries(call.tools ?? {});
         const repair = call.repairToolCall ?? call.experimental_repairToolCall;
+        // A timer around the whole run would end a resumed run at another point, so it limits each step instead.
+        const {
+          totalMs,
+          stepMs = totalMs,
+          ...timeout
+        } = typeof call.timeout === 'number' ? { totalMs: call.timeout } : (call.timeout ?? {});
+        this.#timeoutMs = stepMs;
         return {
           ...call,
+          timeout,
           maxRetries: 0,
           tools: Object.fromEntries(tools.map(([key, tool]) => [key, this.#wrapTool(key, tool)])),
           prepareStep: async (step) => {
@@ -200,7 +205,7 @@ class DurableRun {
           const parts = await this.#job.step(
             `${this.#prefix}:model-${++this.#turn}`,
             (step): Promise<unknown> => callModel(model, params, step).catch(throwModelError),
-            { retryOn: (error) => params.abortSignal?.aborted !== true && isRetryable(error) },
+            { retryOn: isRetryable, timeoutMs: this.#timeoutMs },
           );
           return { stream: toStream(parts as Part[]) };
         },
@@ -214,7 +219,7 @@ class DurableRun {
       const { toolCallId } = options;
       const name = this.#nameStep('tool', { toolName, toolCallId });
       const attempt = async ({ emit, signal }: StepContext) => {
-        const abortSignal = joinSignals(signal, options.abortSignal);
+        const abortSignal = AbortSignal.any([signal, options.abortSignal ?? signal]);
         const mayRun = tool.replay !== 'never' || (await this.#isFirstRun(name));
         const result = mayRun
           ? await callTool(() => tool.execute?.(input as never, { ...options, abortSignal }))
@@ -222,7 +227,10 @@ class DurableRun {
         emit({ kind: 'tool', tool: toolName, toolCallId, outcome: result.outcome });
         return result;
       };
-      const result = await this.#job.step(name, attempt, { maxFailures: 1 });
+      const result = await this.#job.step(name, attempt, {
+        maxFailures: 1,
+        timeoutMs: this.#timeoutMs,
+      });
       if (result.outcome === 'succeeded') return result.output;
       throw Object.assign(new Error(result.message), { name: result.name });
     };
@@ -247,9 +255,6 @@ class DurableRun {
   }
 }
 
-const joinSignals = (own: AbortSignal, given: AbortSignal | undefined): AbortSignal =>
-  given === undefined ? own : AbortSignal.any([own, given]);
-
 /** Reads a whole response, and emits its text meanwhile. Throws unless the response is complete. */
 async function callModel(model: Model, params: ModelParams, step: StepContext): Promise<Part[]> {
   const parts: Part[] = [];
@@ -258,8 +263,7 @@ async function callModel(model: Model, params: ModelParams, step: StepContext): 
     if (text !== '') step.emit(text);
     text = '';
   };
-  const abortSignal = joinSignals(step.signal, params.abortSignal);
-  const { stream } = await model.doStream({ ...params, abortSignal });
+  const { stream } = await model.doStream({ ...params, abortSignal: step.signal });
   const timer = setInterval(flush, JOIN_MS);
   try {
     for await (const part of stream) {
@@ -299,16 +303,19 @@ function toStream(parts: readonly Part[]): ModelStream {
   });
 }
 
-/** Follows the provider's verdict on an error response. Any other failure, such as a broken stream, may be temporary. */
+/** The agent's timeout is final, and so is an error response if the provider says so. A broken stream is retried. */
 function isRetryable(error: unknown): boolean {
-  const verdict = Object(error) as { statusCode?: number; isRetryable?: boolean };
+  const verdict = Object(error) as { name?: string; statusCode?: number; isRetryable?: boolean };
+  if (verdict.name === 'TimeoutError') return false;
   return (verdict.statusCode ?? 0) < 400 || verdict.isRetryable !== false;
 }
 
 /** Throws the error of a model call, with the delay that the provider has asked for. */
 function throwModelError(error: unknown): never {
   // The AI Gateway wraps the error that has the response.
-  const response = [error, (error as Error | undefined)?.cause].find((each) => APICallError.isInstance(each));
+  const response = [error, (error as Error | undefined)?.cause].find((each) =>
+    APICallError.isInstance(each),
+  );
   if (response === undefined) throw error;
   // A recorded error has limited room, and the prompt could displace the status code.
   Object.assign(response, { requestBodyValues: undefined });

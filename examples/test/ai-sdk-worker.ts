@@ -35,7 +35,7 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
     ...(isStructured === true && {
       output: Output.object({ schema: z.object({ refunded: z.number() }) }),
     }),
-    ...(timeoutMs !== undefined && { timeout: { stepMs: timeoutMs } }),
+    ...(timeoutMs !== undefined && { timeout: timeoutMs }),
     // A model from this hook must not escape the steps.
     prepareStep: ({ stepNumber }) => (stepNumber === 1 ? { model: pick('gpt-5') } : {}),
     repairToolCall: async ({ toolCall }) => ({
@@ -71,8 +71,8 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
         inputSchema: z.object({ orders: z.array(z.number()).transform((all) => new Set(all)) }),
         needsApproval: true,
         execute: async ({ orders }) => {
- await report('cancel', [...orders]);
- },
+          await report('cancel', [...orders]);
+        },
       }),
       fail: tool({
         inputSchema: order,

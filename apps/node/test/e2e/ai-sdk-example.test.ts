@@ -118,6 +118,27 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     ]);
   });
 
+  it("applies the agent's timeout to a tool that never ends, and tells the model", async () => {
+    await using agents = await startAgents();
+    using mock = await startMockOpenAi(
+      (request) =>
+        listToolResults(request).length === 0
+          ? { calls: [{ name: 'track', input: { order: 1 } }] }
+          : { tokens: ['Done.'] },
+      () => createGate().opened.then(String),
+    );
+    const id = await agents.start({ url: mock.url, timeoutMs: 2000 });
+    // On a stalled machine, a model call can time out too.
+    await until('the job has completed', async () => {
+      const { state } = await agents.topic.message(id);
+      if (state === 'dead') await agents.redrive(id);
+      return state === 'completed';
+    });
+    expect(mock.requests.slice(-1).flatMap(listToolResults)).toEqual([
+      expect.stringContaining('TimeoutError'),
+    ]);
+  });
+
   it('holds no slot and no connection for 500 agents that wait for an approval', async () => {
     await using agents = await startAgents();
     using mock = await startMockOpenAi((request) =>
