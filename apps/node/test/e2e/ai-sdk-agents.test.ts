@@ -270,7 +270,7 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     it("is final once the agent's own timeout has passed", async () => {
       using mock = await startMockOpenAi(() => ({ tokens: ['Half', createGate().opened] }));
       const id = await agents.start({ url: mock.url, timeoutMs: 200 });
-      await expect(agents.finish(id)).rejects.toThrow('TimeoutError');
+      await expect(agents.finish(id)).rejects.toThrow('timeout of 200 ms');
       expect(await agents.topic.message(id)).toMatchObject({ state: 'dead', failures: 1 });
       expect(mock.requests.length).toBeLessThanOrEqual(1);
     });

@@ -9,7 +9,7 @@ import { startExample } from './example-process.ts';
 const LEASE_MS = 600_000;
 
 /** The AI SDK requires Node.js 22. */
-export const describeWithAiSdk =
+export const describeWithAiSdk: (name: string, define: () => void) => void =
   Number.parseInt(process.versions.node) >= 22 ? describe : describe.skip;
 
 export async function startAgents() {
