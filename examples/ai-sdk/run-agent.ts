@@ -49,12 +49,12 @@ type Tool = ToolSet[string];
 type Settings = ToolLoopAgentSettings<unknown, ToolSet, Context, Output.Output>;
 
 /** A value in the job's output. A string is the next piece of the model's text. */
-export type AgentEvent =
+type AgentEvent =
   | string
   | { kind: 'tool'; tool: string; toolCallId: string; outcome: 'succeeded' | 'failed' | 'denied' };
 
 /** The description of an approval's signal. An input that does not fit is the result of the step `inputStep`. */
-export type ApprovalRequest = { tool: string; toolCallId: string } & (
+type ApprovalRequest = { tool: string; toolCallId: string } & (
   | { input: unknown }
   | { inputStep: string }
 );
@@ -176,7 +176,12 @@ class DurableRun {
     );
     return decisions.map(({ request: { approvalId, toolName, toolCallId, ...call }, decision }) => {
       if (!decision.approved)
-        this.#job.emit({ kind: 'tool', tool: toolName, toolCallId, outcome: 'denied' });
+        this.#job.emit({
+          kind: 'tool',
+          tool: toolName,
+          toolCallId,
+          outcome: 'denied',
+        } satisfies AgentEvent);
       const providerExecuted = call.providerExecuted === true;
       return { type: 'tool-approval-response', approvalId, providerExecuted, ...decision };
     });
@@ -224,7 +229,12 @@ class DurableRun {
         const result = mayRun
           ? await callTool(() => tool.execute?.(input as never, { ...options, abortSignal }))
           : INTERRUPTED;
-        emit({ kind: 'tool', tool: toolName, toolCallId, outcome: result.outcome });
+        emit({
+          kind: 'tool',
+          tool: toolName,
+          toolCallId,
+          outcome: result.outcome,
+        } satisfies AgentEvent);
         return result;
       };
       const result = await this.#job.step(name, attempt, {

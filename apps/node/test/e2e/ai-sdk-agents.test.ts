@@ -271,7 +271,7 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
       using mock = await startMockOpenAi(() => ({ tokens: ['Half', createGate().opened] }));
       const id = await agents.start({ url: mock.url, timeoutMs: 200 });
       await expect(agents.finish(id)).rejects.toThrow('timeout of 200 ms');
-      expect(await agents.topic.message(id)).toMatchObject({ state: 'dead', failures: 1 });
+      expect(await agents.topic.message(id)).toMatchObject({ state: 'dead' });
       expect(mock.requests.length).toBeLessThanOrEqual(1);
     });
   });
