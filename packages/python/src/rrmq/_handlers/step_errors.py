@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import zip_longest
 from typing import Any
 
 from .._common.json import Json
@@ -23,6 +24,13 @@ def _full_name(kind: type) -> str:
     return f"{kind.__module__}.{kind.__qualname__}"
 
 
+def _list_classes(kind: type) -> list[str]:
+    names = [_full_name(each) for each in kind.__mro__ if issubclass(each, Exception)]
+    if len(names) > 1:
+        names.remove("builtins.Exception")
+    return names
+
+
 def _list_attributes(error: BaseException) -> Iterator[tuple[str, object]]:
     """Yields the attributes that matter most first. A code can be a property."""
     for name in (*CODE_NAMES, "args", *SLOT_NAMES):
@@ -34,9 +42,7 @@ def _list_attributes(error: BaseException) -> Iterator[tuple[str, object]]:
 
 def _dump_data(error: BaseException, bytes_max: int, links: Json) -> Json:
     """Records an exception's classes, and those of its attributes that are small JSON values."""
-    classes = [_full_name(kind) for kind in type(error).__mro__ if issubclass(kind, Exception)]
-    if len(classes) > 1:
-        classes.remove("builtins.Exception")
+    classes = _list_classes(type(error))
     data: Json = {"classes": classes, "attributes": {}, **links}
     while classes and len(encode(data)) > bytes_max:
         classes.pop()
@@ -100,7 +106,18 @@ def _create(kind: Any, message: str, data: Json, members: list[Exception]) -> Ex
     return error
 
 
-def _load(stored: Json, classes: Json) -> Exception:
+def _choose_class(namesakes: list[type], names: list[str]) -> type:
+    """Returns the last class whose bases differ least from the recorded ones.
+
+    A subclass can have the name of its base, and the recorded names may have been shortened.
+    """
+    return min(
+        reversed(namesakes),
+        key=lambda kind: sum(own != name for own, name in zip_longest(_list_classes(kind), names)),
+    )
+
+
+def _load(stored: Json, classes: dict[str, list[type]]) -> Exception:
     data = stored["data"] if isinstance(stored.get("data"), dict) else {}
     members = [_load(each, classes) for each in data.get("errors", ())] if "classes" in data else []
     error: Exception = StepFailed(stored["message"])
@@ -108,7 +125,7 @@ def _load(stored: Json, classes: Json) -> Exception:
     vars(error).update({name: attributes[name] for name in CODE_NAMES if name in attributes})
     for name in data.get("classes", ()):
         with suppress(Exception):
-            error = _create(classes[name], stored["message"], data, members)
+            error = _create(_choose_class(classes[name], data["classes"]), stored["message"], data, members)
             break
     if "classes" in data and "cause" in data:
         error.__cause__ = _load(data["cause"], classes)
@@ -121,5 +138,8 @@ def load_error(stored: Json, original: BaseException | None = None) -> Exception
     if original is not None:
         # Classes that are defined inside a function can share a name.
         kinds += (kind for each in (original, *list_causes(original)) for kind in type(each).__mro__)
-    error = _load(stored, {_full_name(kind): kind for kind in kinds})
+    classes: dict[str, list[type]] = {}
+    for kind in kinds:
+        classes.setdefault(_full_name(kind), []).append(kind)
+    error = _load(stored, classes)
     return error if original is None else error.with_traceback(original.__traceback__)
