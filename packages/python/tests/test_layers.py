@@ -1,6 +1,7 @@
 """The direction of the imports inside the package, including those of types and those inside functions."""
 
 import ast
+import re
 from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from importlib.util import resolve_name
@@ -33,6 +34,7 @@ LAYERS = [
     "testing",
     "sentry",
     "django",
+    "pydantic_ai",
 ]
 
 FILES = {
@@ -73,3 +75,11 @@ def test_each_module_imports_only_from_its_own_layer_and_the_layers_below() -> N
 def test_there_are_no_import_cycles() -> None:
     # The sorter raises an error that lists the modules of a cycle.
     assert set(TopologicalSorter(IMPORTS).static_order()) == set(FILES)
+
+
+def test_the_agent_adapter_uses_only_public_names() -> None:
+    adapter = {module for module in FILES if find_layer(module) == "pydantic_ai"}
+    assert set().union(*(IMPORTS[module] for module in adapter)) - adapter == {"rrmq"}
+    nodes = [node for module in adapter for node in ast.walk(ast.parse(FILES[module].read_text()))]
+    uses = [ast.unparse(node) for node in nodes if isinstance(node, ast.Attribute)]
+    assert [use for use in uses if re.search(r"(?<!^self)\._[a-z]", use)] == []

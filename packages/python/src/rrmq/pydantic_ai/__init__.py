@@ -1,0 +1,44 @@
+"""Runs a Pydantic AI agent in a job, with a durable step for each model call and each tool call."""
+
+from typing import Any, TypeVar
+
+from pydantic_ai import AgentRunResult
+from pydantic_ai.agent import AbstractAgent
+from pydantic_ai.durable_exec import replay_scope
+from pydantic_ai.models import Model
+
+from rrmq import AsyncJob
+
+from ._durability import RrmqDurability
+from ._run import Run, current_run
+
+__all__ = ["RrmqDurability", "run_agent"]
+
+Output = TypeVar("Output")
+
+
+async def run_agent(
+    job: AsyncJob[Any],
+    agent: AbstractAgent[Any, Output],
+    prompt: Any = None,
+    *,
+    name: str = "agent",
+    stream: bool = False,
+    **options: Any,
+) -> AgentRunResult[Output]:
+    """Works like `agent.run(prompt, **options)`, but a resumed job repeats no finished call.
+
+    `name` is the prefix of the step names, so each run in one job needs its own. With `stream`, the job emits
+    the agent's events. A tool call that needs approval waits for a signal.
+    """
+    if not isinstance(job, AsyncJob):
+        raise TypeError(f"run_agent() needs the job of an async handler, but it got {job!r}.")
+    if RrmqDurability.from_agent(agent) is None:
+        model = options.get("model")
+        models = {"run": model} if isinstance(model, Model) and model is not agent.model else None
+        options["capabilities"] = [*(options.get("capabilities") or ()), RrmqDurability(models=models)]
+    if (outer := current_run.get(None)) and outer.step:
+        name = f"{outer.prefix}:{name}"  # A tool can delegate to another agent in each of its calls.
+    with Run(job, name, stream).enter(), replay_scope():
+        # Otherwise, an unnamed agent would be named after the parameter of this function.
+        return await agent.run(prompt, **{"infer_name": False, **options})
