@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { BACKUP_FLAGS, runBackup } from './backup.ts';
+import { AGENTS_FLAGS, runAgents } from './compare/agents.ts';
 import { BATCHES_FLAGS, runBatches } from './compare/batches.ts';
 import { COMPARE_FLAGS, runCompare } from './compare/compare.ts';
 import { PYTHON_ROWS_FLAGS, runPythonRows } from './compare/python-rows.ts';
@@ -43,6 +44,7 @@ export function createProgram(): Command {
   add('compare', 'Compare RRMQ with BullMQ and NATS', COMPARE_FLAGS, runCompare);
   add('fleet', 'Compare how RRMQ and BullMQ spread jobs across workers', FLEET_FLAGS, runFleet);
   add('steps', 'Compare durable steps with DBOS', STEPS_FLAGS, runSteps);
+  add('agents', 'Compare a durable Pydantic AI agent with DBOS', AGENTS_FLAGS, runAgents);
   add('fan-out', 'Compare a wide fan-out with BullMQ and Celery', FAN_OUT_FLAGS, runFanOut);
   add(
     'neighbors',

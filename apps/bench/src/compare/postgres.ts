@@ -43,5 +43,6 @@ export async function startPostgres(run: Run) {
   await retryUntilReady('PostgreSQL to start', () =>
     outputOf(join(dirname(initdb), 'pg_isready'), ['-d', url]),
   );
-  return { url, version: await readVersion(program) };
+  const pids = members.map(({ pid }) => pid);
+  return { url, pids, version: await readVersion(program) };
 }
