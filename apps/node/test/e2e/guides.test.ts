@@ -55,6 +55,7 @@ const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
 
 /** These guides have tests of their own. */
 const TESTED_ELSEWHERE = [
+  'docs/guides/agents.md',
   'docs/guides/batches.md',
   'docs/guides/browsers-and-edge.md',
   'docs/guides/dashboard.md',
