@@ -30,7 +30,7 @@ export const SMOKE = [
 const CORE = [
   'apps/node/test/chaos/kill-storm',
   'apps/node/test/e2e/{backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
-  'apps/node/test/e2e/{power-cut,python-sdk,restore,restore-from,snapshot,tokens,upgrade}',
+  'apps/node/test/e2e/{power-cut,python-agents,python-sdk,restore,restore-from,snapshot,tokens,upgrade}',
   'apps/simulator/test/seed-sample',
   'packages/client/test/e2e/{consume,handler-rules,ordinary-handlers,publishing,steps}',
 ];
@@ -44,7 +44,7 @@ const ECOSYSTEM = [
   'apps/node/test/e2e/{*-example,api-examples,conversations-guide,guides,rescue-recipes,standby-runbook}',
   'apps/node/test/e2e/{dashboard,dashboard-*,monitoring,proxies,sqs-*,tools,web-pages,windows}',
   'apps/node/test/e2e/{foreign-clients,languages,other-runtimes,python-oldest,root-api-clients}',
-  'apps/node/test/e2e/{raft-package,tarballs}',
+  'apps/node/test/e2e/{python-agents-slow,raft-package,tarballs}',
   'packages/client/test/e2e/{reference,runtimes}',
   'packages/{nestjs,outbox}/test/e2e/*',
   'test/{node-range,python-wheels,release,site}',

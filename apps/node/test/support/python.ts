@@ -7,6 +7,9 @@ const cwd = fileURLToPath(new URL('../../../../packages/python', import.meta.url
 const COMMAND_MS_MAX = 30 * 60_000;
 export const TEST_MS_MAX = COMMAND_MS_MAX + 60_000;
 
+/** `.ci/run` sets this variable to an interpreter that has packages/python/requirements-agents.txt. */
+export const AGENTS_PYTHON = process.env['RRMQ_PYTHON_AGENTS'];
+
 /** Runs a module in the Python SDK's folder, and returns its output if it fails. */
 export function runPython(python: string, line: string): string {
   const { status, error, stdout, stderr } = spawnSync(python, ['-m', ...line.split(' ')], {
