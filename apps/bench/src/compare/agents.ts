@@ -27,8 +27,9 @@ type Options = OptionsOf<typeof AGENTS_FLAGS>;
 
 const FOLDER = join(PACKAGE_DIRECTORY, 'python/agents');
 
-/** Time limit for one agent run, with room for the start of its process. */
-const RUN_MS_MAX = 60_000;
+/** Time limits for the start of a program, and for one agent run. */
+const START_MS_MAX = 300_000;
+const RUN_MS_MAX = 10_000;
 
 /** Runs the agent several times, and returns the CPU time of one model call and one tool call. */
 type Measure = (runs: number) => Promise<{ workerMs: number; serverMs: number }>;
@@ -102,7 +103,7 @@ function startAgent(
   const worker = [child.pid ?? NaN];
   return async (runs) => {
     const before = { workerMs: readCpuMs(worker), serverMs: readCpuMs(server.pids) };
-    const timer = setTimeout(() => child.kill('SIGKILL'), runs * RUN_MS_MAX);
+    const timer = setTimeout(() => child.kill('SIGKILL'), START_MS_MAX + runs * RUN_MS_MAX);
     child.stdin.write(`${runs}\n`);
     const calls = Number((await lines.next()).value);
     clearTimeout(timer);

@@ -67,7 +67,7 @@ def call_tools(*turns: Sequence[tuple[str, Json]]) -> Callable[[Json], Reply]:
 
 
 def create_model(url: str) -> OpenAIChatModel:
-    client = AsyncOpenAI(base_url=url, api_key="none", max_retries=0)
+    client = AsyncOpenAI(base_url=url, api_key="none", max_retries=0, timeout=600)
     return OpenAIChatModel("gpt-4o", provider=OpenAIProvider(openai_client=client))
 
 

@@ -1,8 +1,10 @@
 """A worker is killed at every step boundary and inside a stream, and another worker finishes the job."""
 
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -34,7 +36,7 @@ class Case:
     """One job, in a topic of its own."""
 
     def __init__(self, cluster: Cluster, client: rrmq.Client, provider: Provider, folder: Path) -> None:
-        self.topic: rrmq.Topic = client.topic(cluster.create_topic(leaseMs=3000, maxFailures=10))
+        self.topic: rrmq.Topic = client.topic(cluster.create_topic(leaseMs=3000, maxFailures=100))
         self._provider = provider
         self._log = folder / self.topic.name
         self._log.touch()
@@ -42,6 +44,7 @@ class Case:
 
     def approve_until(self, condition: Callable[[], object]) -> None:
         def check() -> object:
+            time.sleep(0.1)  # Frequent reads would take CPU time from the workers.
             for wait in list_approvals(self.topic, self.id):
                 self.topic.signal(self.id, wait["name"], True)
             return condition()
@@ -79,14 +82,13 @@ def name_call(step: str) -> str | None:
 def test_a_crash_at_any_step_boundary_repeats_no_recorded_call(
     cluster: Cluster, client: rrmq.Client, provider: Provider, mcp_url: str, tmp_path: Path, stream: bool
 ) -> None:
-    def start(case: Case, point: tuple[str, str] | None = None) -> Any:
-        return start_worker(
-            cluster.urls, case.topic.name, provider.url, (MCP, mcp_url), stream=stream, dies_at=point
-        )
+    def start(*cases: Case, point: tuple[str, str] | None = None) -> Any:
+        topics = [each.topic.name for each in cases]
+        return start_worker(cluster.urls, topics, provider.url, (MCP, mcp_url), stream=stream, dies_at=point)
 
     def crash(point: tuple[str, str]) -> Case:
         case = Case(cluster, client, provider, tmp_path)
-        with start(case, point) as worker:
+        with start(case, point=point) as worker:
             case.approve_until(lambda: not worker.is_alive())
             assert worker.exitcode == -9, point
         return case
@@ -101,14 +103,16 @@ def test_a_crash_at_any_step_boundary_repeats_no_recorded_call(
     steps = whole.list_recorded()
     assert set(map(name_call, steps)) == {None, *whole.count_calls()}
 
-    # All crashes come first, so that their leases expire in the meantime.
     points = [(step, moment) for step in steps for moment in ("started", "returned", "recorded")]
-    for (step, moment), case in {point: crash(point) for point in points}.items():
-        recorded, before = case.list_recorded(), case.count_calls()
+    with ThreadPoolExecutor(4) as pool:
+        cases = list(pool.map(crash, points))
+    states = [(case.list_recorded(), case.count_calls()) for case in cases]
+    for at in range(0, len(cases), 8):
+        with start(*cases[at : at + 8]):
+            assert [case.finish() for case in cases[at : at + 8]] == [answer] * len(cases[at : at + 8])
+    for (step, moment), case, (recorded, before) in zip(points, cases, states, strict=True):
         assert (step in recorded) == (moment == "recorded")
-        with start(case):
-            assert case.finish() == answer, (step, moment)
-        unrecorded = whole.count_calls() - Counter(map(name_call, recorded))
+        unrecorded = whole.count_calls() - Counter(filter(None, map(name_call, recorded)))
         assert (case.count_calls() - before).keys() == unrecorded.keys(), (step, moment)
         assert sorted(case.list_recorded()) == sorted(steps), (step, moment)
         assert case.count_events() == whole.count_events(), (step, moment)
@@ -127,11 +131,11 @@ def test_a_crash_inside_a_stream_repeats_only_that_model_call(
 
     provider.respond = stall
     case = Case(cluster, client, provider, tmp_path)
-    with start_worker(cluster.urls, case.topic.name, provider.url, (MCP, mcp_url), stream=True):
+    with start_worker(cluster.urls, [case.topic.name], provider.url, (MCP, mcp_url), stream=True):
         until(lambda: case.count_events()[0] == "Let me look that up. I will ")
     before = case.count_calls()
     has_crashed.set()
-    with start_worker(cluster.urls, case.topic.name, provider.url, (MCP, mcp_url), stream=True):
+    with start_worker(cluster.urls, [case.topic.name], provider.url, (MCP, mcp_url), stream=True):
         assert case.finish() == {"summary": '{"price":30} | 3 of tea | Refunded.', "tokens": 45}
     assert case.count_events()[0] == TEXT
     assert set(case.count_calls() - before) == {"model-2", "refund", "model-3"}

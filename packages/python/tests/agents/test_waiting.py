@@ -15,8 +15,8 @@ import rrmq
 from .provider import Json, Provider, Reply, count_turns, list_results
 from .workers import start_worker
 
-# The worker's event loops have sockets of their own, and its two clients keep pools of idle connections.
-IDLE_SOCKETS_MAX = 25
+# The worker's event loops have sockets of their own, and its two clients keep an idle connection for each slot.
+OWN_SOCKETS_MAX = 15
 
 
 def respond(request: Json) -> Reply:
@@ -73,15 +73,18 @@ def test_a_waiting_agent_holds_no_slot_connection_or_mcp_process(
     prompt: str,
 ) -> None:
     provider.respond = respond
-    topic: rrmq.Topic = client.topic(cluster.create_topic(maxFailures=1))
-    with start_worker(cluster.urls, topic.name, provider.url, (mcp, mcp_url), stream=False) as worker:
+    topic: rrmq.Topic = client.topic(cluster.create_topic(maxFailures=1, leaseMs=600_000))
+    # With fewer slots, the shared process would often end and start again.
+    slots = max(agents // 10, 4)
+    with start_worker(
+        cluster.urls, [topic.name], provider.url, (mcp, mcp_url), stream=False, slots=slots
+    ) as worker:
         pid = worker.pid or 0
         ids = [each.id for each in topic.publish_many([prompt] * agents)]
         wait_for_count(topic, "waiting", agents)
         assert topic.count("leased") == 0
         until(lambda: not list_children(pid))
-        until(lambda: count_sockets(pid) <= IDLE_SOCKETS_MAX)
-        print("SOCKETS", count_sockets(pid), [l for l in open(f"/proc/{pid}/status") if "RSS" in l])
+        until(lambda: count_sockets(pid) <= OWN_SOCKETS_MAX + 2 * slots)
         assert topic.publish_and_wait(" ", timeout=TIMEOUT)["summary"] == ""
 
         for job in list(topic.peek("waiting")):

@@ -4,11 +4,13 @@ import asyncio
 import multiprocessing
 import os
 import signal
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 from cluster import TIMEOUT
 from pydantic import BaseModel
@@ -23,9 +25,7 @@ from .provider import create_model
 from .stage import create_stdio_toolset
 
 _processes = multiprocessing.get_context("forkserver")
-_processes.set_forkserver_preload(
-    ["pydantic_ai.mcp", "pydantic_ai.models.openai", "openai.resources", "pydantic_ai.durable_exec"]
-)
+_processes.set_forkserver_preload([f"{__package__}.warm_up"])
 
 
 class Refund(BaseModel):
@@ -69,11 +69,12 @@ def _die_at(point: tuple[str, str]) -> None:
 
 async def _serve(
     urls: list[str],
-    topic: str,
+    topics: list[str],
     model_url: str,
     mcp: tuple[str, str],
     stream: bool,
     point: tuple[str, str] | None,
+    slots: int,
 ) -> None:
     if point:
         _die_at(point)
@@ -98,7 +99,7 @@ async def _serve(
         return {"summary": result.output.summary, "tokens": result.usage.total_tokens}
 
     async with rrmq.connect_async(urls) as client:
-        await client.topic(topic).consume(handle, concurrency=4)
+        await rrmq.run_async(*(client.topic(each).start(handle, concurrency=slots) for each in topics))
 
 
 def _main(*args: Any) -> None:
@@ -108,15 +109,18 @@ def _main(*args: Any) -> None:
 @contextmanager
 def start_worker(
     urls: list[str],
-    topic: str,
+    topics: list[str],
     model_url: str,
     mcp: tuple[str, str],
     *,
     stream: bool,
     dies_at: tuple[str, str] | None = None,
+    slots: int = 4,
 ) -> Iterator[BaseProcess]:
-    process = _processes.Process(target=_main, args=(urls, topic, model_url, mcp, stream, dies_at))
-    process.start()
+    process = _processes.Process(target=_main, args=(urls, topics, model_url, mcp, stream, dies_at, slots))
+    # Before Python 3.13, the fork server ignores this process's `sys.path`.
+    with patch.dict(os.environ, PYTHONPATH=os.pathsep.join(sys.path)):
+        process.start()
     try:
         yield process
     finally:

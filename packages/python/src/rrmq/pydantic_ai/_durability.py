@@ -92,7 +92,7 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
 
     def get_default_run_id(self) -> str | None:
         run = current_run.get(None)
-        return run and f"{run.job.id}:{run.name_step('run')}"
+        return f"{run.job.id}:{run.name_step('run')}" if run else None
 
     def get_default_conversation_id(self, run_id: str) -> str | None:
         return durable_exec.conversation_id_from_run_id(run_id) if self.in_durable_context else None
