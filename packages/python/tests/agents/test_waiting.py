@@ -15,7 +15,7 @@ import rrmq
 from .provider import Json, Provider, Reply, count_turns, list_results
 from .workers import start_worker
 
-# The worker's event loops have sockets of their own, and its two clients keep an idle connection for each slot.
+# The worker's event loops have sockets, and each of its two clients keeps an idle connection for each slot.
 OWN_SOCKETS_MAX = 15
 
 
