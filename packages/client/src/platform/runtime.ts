@@ -65,6 +65,9 @@ export const HAS_SOCKETS: boolean = true;
 /** Whether a thread extends the leases of a blocked event loop. The web build omits the code that this constant guards. */
 export const HAS_LEASE_THREAD: boolean = true;
 
+/** Whether a job that may have crashed its worker runs alone. See `Isolation`. */
+export const HAS_ISOLATION: boolean = true;
+
 /** Whether a consumer can follow the clock and the resume tests of an embedded queue, which needs Node.js. */
 export const HAS_EMBEDDED_QUEUE: boolean = true;
 

@@ -106,7 +106,7 @@ export interface DataRequest<Value> {
  * Request header that lets the node respond in the binary format (`BYTES_CODING`). When a publish request has this
  * header, the response also shows whether the node accepts requests in that format.
  */
-export const ACCEPT_BYTES = { [headers.acceptEncoding]: BYTES_CODING };
+export const ACCEPT_BYTES = HAS_SOCKETS ? { [headers.acceptEncoding]: BYTES_CODING } : {};
 
 /** Header that marks leases as prefetched. If a proxy removes it, nodes grant ordinary leases. */
 export const FETCH_AHEAD = { [headers.prefer]: 'fetch=ahead' };

@@ -3,6 +3,7 @@ import { type RrmqError, amended } from '../../common/error.ts';
 import { settleError } from '../../handlers/settle-errors.ts';
 import type { Settlement } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
+import { HAS_EMBEDDED_QUEUE, HAS_LEASE_THREAD, HAS_ISOLATION } from '../../platform/runtime.ts';
 import {
   type Timer,
   clearInterval,
@@ -153,11 +154,12 @@ export class LeaseExtender {
   begin(record: JobRecord): void {
     record.tableIndex = this.#options.leaseTable.add(record.token, record.at);
     // A resumed job has a new lease.
-    if (this.#spared.has(record)) void this.spare(record);
+    if (HAS_ISOLATION && this.#spared.has(record)) void this.spare(record);
   }
 
   /** Marks a lease as prefetched for as long as it lasts, so that its expiry is not counted. Resolves after one attempt. */
   spare(record: JobRecord): Promise<void> {
+    if (!HAS_ISOLATION) return Promise.resolve();
     this.#spared.add(record);
     if (record.lease !== undefined) this.#options.leaseTable.spare(record.tableIndex ?? -1);
     return this.verify(record);
@@ -211,6 +213,7 @@ export class LeaseExtender {
 
   /** Extends every lease now, because the clock of an embedded queue is about to jump. */
   async renew(): Promise<void> {
+    if (!HAS_EMBEDDED_QUEUE) return;
     const { settler, prefetchSettler } = this.#options;
     const extend = (record: JobRecord): Promise<void> =>
       (isHandled(record) && !this.#spared.has(record) ? settler : prefetchSettler).settle({
@@ -226,7 +229,7 @@ export class LeaseExtender {
     const sinceMs = record.lease?.sinceMs;
     if (sinceMs === undefined || !this.#leave(record)) return;
     this.keep(record, newLease(sinceMs, endsMs));
-    if (!this.#spared.has(record)) return;
+    if (!HAS_ISOLATION || !this.#spared.has(record)) return;
     // That extension has marked the lease as started.
     const leaseMs = Math.max(Math.floor(endsMs - performance.now()), LEASE_MS_MIN);
     const item = { token: record.token, leaseMs };
@@ -237,7 +240,8 @@ export class LeaseExtender {
   drop(record: JobRecord): boolean {
     if (!this.#leave(record)) return false;
     const index = record.tableIndex;
-    if (index !== undefined && this.#options.leaseTable.remove(index)) this.#timedOut.add(record);
+    if (HAS_LEASE_THREAD && index !== undefined && this.#options.leaseTable.remove(index))
+      this.#timedOut.add(record);
     return true;
   }
 

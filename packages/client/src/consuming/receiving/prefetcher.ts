@@ -5,6 +5,7 @@
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
+import { HAS_ISOLATION, HAS_EMBEDDED_QUEUE } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
 import type { Clock } from '../clock.ts';
@@ -120,6 +121,7 @@ export class Prefetcher<Body> {
 
   /** Whether a settlement is queued or in flight. */
   get isSettling(): boolean {
+    if (!HAS_ISOLATION && !HAS_EMBEDDED_QUEUE) return false;
     return (
       !this.leases.settler.isIdle ||
       [...this.#receives.keys()].some(({ settlements }) => settlements !== undefined)

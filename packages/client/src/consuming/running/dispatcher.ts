@@ -4,7 +4,7 @@
  */
 import { RrmqError } from '../../common/error.ts';
 import { coalesce } from '../../platform/delay.ts';
-import { HAS_EMBEDDED_QUEUE } from '../../platform/runtime.ts';
+import { HAS_ISOLATION, HAS_EMBEDDED_QUEUE } from '../../platform/runtime.ts';
 import type { DurableOptions } from '../../steps/execution-host.ts';
 import type { ApiCaller } from '../../transport/api-caller.ts';
 import { EmbeddedClock, REAL_CLOCK } from '../clock.ts';
@@ -98,7 +98,7 @@ export class Dispatcher<Body> {
       gate: slots.gate,
       batch: batch && {
         ...batch,
-        runsAlone: (record) => isLastRetry(record) || isolation.applies(record),
+        runsAlone: (record) => isLastRetry(record) || (HAS_ISOLATION && isolation.applies(record)),
       },
       createExecution:
         batch === undefined
@@ -207,7 +207,7 @@ export class Dispatcher<Body> {
   /** Unregisters a consumer that has stopped. */
   close(): void {
     const { isolation, member } = this.#runParts;
-    isolation.members.delete(member);
+    if (HAS_ISOLATION && member) isolation.members.delete(member);
     this.#slots.share?.leave();
     this.#leaveEmbeddedQueue?.();
   }
@@ -230,7 +230,8 @@ export class Dispatcher<Body> {
     return this.#active.all.findLast(({ records }) => records[0] === record);
   }
 
-  #joinIsolation(isolation: Isolation): IsolationMember {
+  #joinIsolation(isolation: Isolation): IsolationMember | undefined {
+    if (!HAS_ISOLATION) return undefined;
     const member: IsolationMember = {
       topic: this.#leases.parts.topic,
       listJobs: () =>

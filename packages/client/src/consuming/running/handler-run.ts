@@ -14,6 +14,7 @@
 import { noteBigints } from '../../handlers/bigint-note.ts';
 import { Snooze, isExpected, isSnooze, settlementOf } from '../../handlers/handler-errors.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
+import { HAS_ISOLATION } from '../../platform/runtime.ts';
 import type { Ending } from '../../steps/execution-host.ts';
 import type { Clock } from '../clock.ts';
 import type { Delivery } from '../jobs/delivery.ts';
@@ -64,7 +65,8 @@ export interface RunParts<Body> {
   readonly leases: ConsumerLeases;
   readonly hooks: CompletionHooks;
   readonly isolation: Isolation;
-  readonly member: IsolationMember;
+  /** It is `undefined` in the web build, which isolates no jobs. */
+  readonly member: IsolationMember | undefined;
   readonly clock: Clock;
   readonly jobTimeoutMs: number | undefined;
   onError(error: unknown, job: Delivery<Body>): void;
@@ -107,7 +109,7 @@ export class HandlerRun<Body = unknown> {
   start(): void {
     const { isolation, starter } = this.#parts;
     // A job that the isolation applies to is alone in its batch.
-    if (isolation.applies(this.records[0])) return this.#waitForTurn();
+    if (HAS_ISOLATION && isolation.applies(this.records[0])) return this.#waitForTurn();
     const announced = starter.begin(this.records);
     return announced === undefined ? this.#callHandler() : void this.#callAfter(announced);
   }
@@ -190,6 +192,7 @@ export class HandlerRun<Body = unknown> {
 
   #waitForTurn(): void {
     const { isolation, member, starter, leases } = this.#parts;
+    if (!HAS_ISOLATION || member === undefined) return;
     const [record] = this.records;
     this.#enter('queued');
     isolation.enqueue(member, record, (mayStart) => {

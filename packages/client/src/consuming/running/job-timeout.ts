@@ -1,3 +1,4 @@
+import { HAS_LEASE_THREAD } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import type { Alarm, Clock } from '../clock.ts';
 import type { BlockingPort } from '../leases/lease-thread.ts';
@@ -44,7 +45,7 @@ export class JobTimeout {
   start(): void {
     this.stop();
     this.#isOverdue = false;
-    this.#countExcusedMs ??= this.#blocking.startExcusing();
+    if (HAS_LEASE_THREAD) this.#countExcusedMs ??= this.#blocking.startExcusing();
     this.#alarm = this.#clock.setAlarm(this.#sinceMs, this.#limitMs, () => this.#expire());
   }
 
@@ -72,7 +73,7 @@ export class JobTimeout {
   }
 
   #expire(): void {
-    const blockedMs = (this.#countExcusedMs?.() ?? 0) - this.#excusedMs;
+    const blockedMs = HAS_LEASE_THREAD ? (this.#countExcusedMs?.() ?? 0) - this.#excusedMs : 0;
     this.#excusedMs += blockedMs;
     if (blockedMs > 0) return this.#postpone(blockedMs);
     // Only the end of a request shows whether the cluster has caused the delay.
