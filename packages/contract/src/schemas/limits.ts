@@ -179,7 +179,7 @@ export const CRON_LENGTH_MAX = 256;
 /** Maximum size of the JSON payload of a signal. Without the feature `largeResults`, it also limits results. */
 export const RESULT_BYTES_MAX = 65_536;
 /** Maximum size of the JSON result of an ack or a durable step. As in a body, bytes count without their base64. */
-export const LARGE_RESULT_BYTES_MAX = BODY_BYTES_MAX;
+export const LARGE_RESULT_BYTES_MAX = 8_388_608;
 /** Maximum size of a result together with its types. It holds the largest result in base64, and fits in a request. */
 export const TYPED_RESULT_BYTES_MAX = 11_250_000;
 /** Maximum total size of the results above `RESULT_BYTES_MAX` that the steps and children of one job return. */
