@@ -237,7 +237,8 @@ const hints: Hints = {
   'too-many-copies': 'Use fewer or smaller attributes, or remove some subscribers.',
   'duplicate-of-dead-letter':
     'Inspect that job with `rrmq show`, and retry it with `rrmq dead redrive`.',
-  'cost-above-limit': 'Split the job, or raise the limit with `rrmq topic set`.',
+  'cost-above-limit':
+    'To raise the limit, run `rrmq topic set` on its owner, with one --rate for each rate to keep.',
   'invalid-rate-owner': 'Check the settings of that topic with `rrmq topic show`.',
   'rate-in-use': 'Run `rrmq topic set TOPIC --rate-from none` for each sharing topic first.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',

@@ -316,6 +316,18 @@ describe('the cost of a job', () => {
     expect(await t.receive()).toMatchObject({ cost: large.cost });
   });
 
+  it('is refused with the advice to raise the limit on its owner, if the token can see it', async () => {
+    await using t = await startSharing();
+    const large = { body: 1, cost: { tokens: 1001 } };
+    const path = 'topics/orders/messages';
+    expect(await t.send('POST', path, large)).toMatchObject({
+      detail: expect.stringContaining('raise the limit on topic "mails"'),
+    });
+    const hidden = await t.send('POST', path, large, await bearerOf(t.node, 'publish:orders'));
+    expect(hidden).toMatchObject({ code: 'cost-above-limit' });
+    expect(JSON.stringify(hidden)).not.toContain('mails');
+  });
+
   it('does not refuse the repeat of a publish after the limit was lowered', async () => {
     await using t = await JobCalls.start({ rate: TOKENS });
     const producer = { 'Producer-Id': 'p', 'Producer-Epoch': '1', 'Producer-Sequence': '1' };

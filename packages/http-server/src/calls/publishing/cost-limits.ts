@@ -1,23 +1,28 @@
 // Refuses a direct publish whose cost exceeds a limit of its topic. The queue itself accepts every cost, so that no job
 // is lost that has no caller to hear of a refusal.
 import type { ParsedMessage } from '../../json/retry-fields.ts';
-import { type ServingNode, logTimeOf } from '../../node/serving-node.ts';
+import { logTimeOf } from '../../node/serving-node.ts';
 import { formatRate } from '../../problems/wording.ts';
 import { quote } from '../../replies/error-text.ts';
 import { ErrorReply } from '../../replies/reply.ts';
+import type { Call } from '../../request/call.ts';
 
 const hasCheckedCost = ({ job, checkCost }: ParsedMessage): boolean =>
   job?.cost !== undefined && checkCost !== false;
 
 /** `list` is the location of the messages in the request body, if they are a list. */
 export function checkCosts(
-  node: ServingNode,
+  { node, grant }: Call,
   topic: string,
   messages: readonly ParsedMessage[],
   list?: string,
 ): ErrorReply | undefined {
   if (!messages.some(hasCheckedCost)) return undefined;
-  const { rates = [] } = node.queue.rates.usage(topic, logTimeOf(node)) ?? {};
+  const { owner = topic, rates = [] } = node.queue.rates.usage(topic, logTimeOf(node)) ?? {};
+  // Setting a rate on a sharing topic would end its sharing, so the advice names the owner.
+  const ownerName = grant.may('any-token', owner)
+    ? `topic ${quote(owner)}`
+    : 'the topic that owns it';
   for (const [position, message] of messages.entries()) {
     if (!hasCheckedCost(message)) continue;
     for (const [unit, amount] of Object.entries(message.job?.cost ?? {})) {
@@ -25,7 +30,7 @@ export function checkCosts(
       if (exceeded === undefined) continue;
       return new ErrorReply(
         'cost-above-limit',
-        `A job costs ${amount} ${unit}, which exceeds the rate limit of ${formatRate(exceeded)} of topic ${quote(topic)}, so nothing was published. Split the job, or raise the limit.`,
+        `A job costs ${amount} ${unit}, which exceeds the rate limit of ${formatRate(exceeded)} of topic ${quote(topic)}, so nothing was published. Split the job, or raise the limit on ${ownerName}.`,
       ).withFields({ field: `${list === undefined ? '' : `${list}.${position}.`}cost.${unit}` });
     }
   }

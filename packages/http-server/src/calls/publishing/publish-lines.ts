@@ -213,7 +213,7 @@ class LineUpload {
         newerFeature(message.recovery ? 'recoveredJobs' : 'base', messagesFeature([message])),
       ) ??
         checkUniqueJobs(node, this.#input.topic, [message]) ??
-        checkCosts(node, this.#input.topic, [message]));
+        checkCosts(this.#call, this.#input.topic, [message]));
     return (
       refusal ?? checkTiming(node, [message], () => this.#input.topic) ?? withDebounceKey(message)
     );

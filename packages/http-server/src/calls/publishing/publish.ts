@@ -46,7 +46,7 @@ export const publishMessages: Handlers['publishMessages'] = (call, input) => {
   const { queue } = call.node;
   const uniqueError = checkUniqueJobs(call.node, topic, messages);
   if (uniqueError !== undefined && findResult(call) === undefined) return uniqueError;
-  const costError = checkCosts(call.node, topic, messages, list);
+  const costError = checkCosts(call, topic, messages, list);
   if (costError !== undefined && !wasAccepted(call, topic, producer)) return costError;
   const predecessor =
     query.predecessor === undefined ? undefined : parseMessageId(query.predecessor);
