@@ -366,6 +366,20 @@ describe('the diagnosis of a rate', () => {
     expect(await t.receive()).toMatchObject({ id: '1-2' });
   });
 
+  const hourly = { limit: 1, periodMs: 3_600_000 };
+
+  it.each<[string, object]>([
+    ['rate-limit', { rate: daily, keys: { rate: hourly } }],
+    ['key-rate-limit', { rate: hourly, keys: { rate: daily } }],
+  ])('names the %s if it holds a job for longer than the other rate', async (cause, settings) => {
+    await using t = await JobCalls.start(settings);
+    for (let count = 0; count < 2; count += 1) await t.publish({ key: 'acme' });
+    await t.complete(1);
+    const time = '2026-01-01T04:48:00.000Z';
+    for (const path of ['topics/orders', 'topics/orders/messages/1-2'])
+      expect(await t.get(`${path}/diagnosis`)).toMatchObject({ cause, until: time });
+  });
+
   it('names the owner, the unit, the cost and the start of a shared rate', async () => {
     await using t = await startSharing();
     await t.ok('POST', 'topics/mails/messages', { body: 1, cost });

@@ -68,7 +68,7 @@ export function explainObstacle(
   const explainOwnKey = (recent?: LimitKind): Diagnosis | undefined => {
     const blocked =
       key === undefined ? undefined : obstacles.blockedKey(subject.topic.name, key, recent);
-    return blocked && explainKey(subject, blocked);
+    return blocked && preferLaterRate(subject, explainKey(subject, blocked), sequence);
   };
   // A key that was at its limit only a moment ago comes last, because the topic's rate may hold the job for hours.
   return (
@@ -77,6 +77,15 @@ export function explainObstacle(
     explainTopicLimit(subject, sequence) ??
     explainOwnKey(findRecentLimit(subject))
   );
+}
+
+/** Replaces the explanation of a key's rate if the topic's rate, or its pause by a handler, holds the job for longer. */
+export function preferLaterRate(subject: Backlog, ofKey: Diagnosis, sequence?: number): Diagnosis {
+  if (ofKey.cause !== 'key-rate-limit' || ofKey.until === undefined) return ofKey;
+  const ofTopic = explainRate(subject, sequence, false);
+  const isLater =
+    ofTopic?.until !== undefined && Date.parse(ofTopic.until) > Date.parse(ofKey.until);
+  return isLater ? ofTopic : ofKey;
 }
 
 export function explainTopicLimit(subject: Backlog, sequence?: number): Diagnosis | undefined {
