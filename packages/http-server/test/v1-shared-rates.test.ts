@@ -389,7 +389,9 @@ describe('the diagnosis of a rate', () => {
     for (const path of ['topics/orders', JOB]) {
       expect(await t.get(`${path}/diagnosis`)).toMatchObject({
         cause: 'rate-limit',
-        summary: expect.stringMatching(/1000 tokens\/1m.*"mails".*600 tokens.*costs 500 tokens/),
+        summary: expect.stringMatching(
+          /1000 tokens\/1m.*"mails".*600 of 1,000 tokens.*costs 500 tokens/,
+        ),
         command:
           "rrmq topic set mails --rate '100 calls/1m' --rate '2000 tokens/1m, default cost 10, burst 1000'",
         owner: 'mails',
@@ -404,6 +406,24 @@ describe('the diagnosis of a rate', () => {
     expect(await t.receive()).toBeUndefined();
     await t.advance(1);
     expect(await t.receive()).toMatchObject({ id: '1-1' });
+  });
+
+  it('says that one of several rates is used up, and does not guess the last start', async () => {
+    await using t = await JobCalls.start({ rate: [{ ...daily, limit: 2, burst: 2 }, TOKENS] });
+    for (let count = 0; count < 4; count += 1) await t.publish();
+    for (let count = 0; count < 2; count += 1) await t.complete(1);
+    expect((await t.get('topics/orders/diagnosis'))['summary']).toBe(
+      "The topic's rate limit of 2/1d holds back 2 ready jobs. Jobs have used 2 of 2 deliveries in the last 1d. The next job should start at 2026-01-02T00:00:00.000Z.",
+    );
+  });
+
+  it('explains a daily quota of calls without naming the cost of one call', async () => {
+    await using t = await JobCalls.start({ rate: { ...daily, unit: 'calls' } });
+    for (let count = 0; count < 2; count += 1) await t.publish();
+    await t.complete(1);
+    expect((await t.get('topics/orders/diagnosis'))['summary']).toBe(
+      "The topic's rate limit of 5 calls/1d holds back 1 ready job. The limit spaces jobs evenly. The next job should start at 2026-01-01T04:48:00.000Z.",
+    );
   });
 
   it('blames the burst while the period still has room', async () => {

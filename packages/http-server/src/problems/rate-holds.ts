@@ -66,10 +66,12 @@ export function explainRate(
   const startsAt = wait !== undefined && wait.startsAt > now ? wait.startsAt : undefined;
   const sentences = [
     `${limit} holds back ${backlog}.`,
-    wait?.rate?.by === 'limit' && rate.unit !== undefined
-      ? `The last ${durationText(rate.periodMs)} has used ${formatNumber(rate.used)} ${rate.unit}.`
+    wait?.rate?.by === 'limit' && !isPlainRate(usage.rates)
+      ? `Jobs have used ${formatNumber(rate.used)} of ${formatNumber(rate.limit)} ${rate.unit ?? 'deliveries'} in the last ${durationText(rate.periodMs)}.`
       : describeSpacing(rate),
-    ...(wait?.rate && startsAt !== undefined ? [describeWait(subject, wait, wait.rate)] : []),
+    ...(wait?.rate && startsAt !== undefined
+      ? [describeWait(subject, usage, wait, wait.rate)]
+      : []),
   ];
   return {
     cause: 'rate-limit',
@@ -112,17 +114,23 @@ function findWait(
 const findFullest = ({ rates }: RateUsage): RateUsage['rates'][number] | undefined =>
   rates.toSorted((a, b) => b.used / b.limit - a.used / a.limit)[0];
 
-function describeWait({ call, topic, stats }: Backlog, wait: Wait, rate: HoldingRate): string {
+function describeWait(
+  { call, topic, stats }: Backlog,
+  { rates }: RateUsage,
+  wait: Wait,
+  rate: HoldingRate,
+): string {
   const { queue } = call.node;
   const time = timeText(wait.startsAt, queue);
   if (wait.job === 'other-topic')
     return `A job of another sharing topic has its turn first, and should start at ${time}.`;
   if (rate.unit === undefined) {
-    const isAlone = queue.rates.sharers(wait.owner).length === 0;
+    // Another rate or another topic would change when the last job starts.
+    const isAlone = rates.length === 1 && queue.rates.sharers(wait.owner).length === 0;
     return describeStarts(rate, time, isAlone ? stats.ready : 1);
   }
   const mayRead = call.grant.may('read', topic.name);
-  const cost = mayRead ? ` costs ${formatNumber(rate.cost)} ${rate.unit} and` : '';
+  const cost = mayRead && rate.cost > 1 ? ` costs ${formatNumber(rate.cost)} ${rate.unit} and` : '';
   return wait.job === 'this'
     ? `This job${cost} can start at ${time} at the earliest.`
     : `The next job${cost} should start at ${time}.`;
@@ -130,6 +138,7 @@ function describeWait({ call, topic, stats }: Backlog, wait: Wait, rate: Holding
 
 /** Says that a rate holds jobs back before its limit is used up. */
 export function describeSpacing({ limit, periodMs, burst, unit }: TopicRate): string {
+  if (unit !== undefined && burst === 1) return 'The limit spaces jobs evenly.';
   if (unit !== undefined)
     return `The limit spaces jobs evenly after a burst of ${formatNumber(burst)} ${unit}.`;
   const interval = periodMs < limit ? '' : `, one every ${formatInterval(periodMs / limit)}`;
