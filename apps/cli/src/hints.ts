@@ -238,7 +238,7 @@ const hints: Hints = {
   'duplicate-of-dead-letter':
     'Inspect that job with `rrmq show`, and retry it with `rrmq dead redrive`.',
   'cost-above-limit':
-    'To raise the limit, run `rrmq topic set` on its owner, with one --rate for each rate to keep.',
+    'Split the job, or run `rrmq topic set` on that topic, with one --rate for each of its rates.',
   'invalid-rate-owner': 'Check the settings of that topic with `rrmq topic show`.',
   'rate-in-use': 'Run `rrmq topic set TOPIC --rate-from none` for each sharing topic first.',
   'too-many-subscriptions': 'Remove a subscription with `rrmq topic unsubscribe`.',

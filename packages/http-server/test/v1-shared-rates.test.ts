@@ -316,12 +316,12 @@ describe('the cost of a job', () => {
     expect(await t.receive()).toMatchObject({ cost: large.cost });
   });
 
-  it('is refused with the advice to raise the limit on its owner, if the token can see it', async () => {
+  it("is refused with the name of the limit's owner, if the token can see it", async () => {
     await using t = await startSharing();
     const large = { body: 1, cost: { tokens: 1001 } };
     const path = 'topics/orders/messages';
     expect(await t.send('POST', path, large)).toMatchObject({
-      detail: expect.stringContaining('raise the limit on topic "mails"'),
+      detail: expect.stringContaining('1000 tokens/1m of topic "mails"'),
     });
     const hidden = await t.send('POST', path, large, await bearerOf(t.node, 'publish:orders'));
     expect(hidden).toMatchObject({ code: 'cost-above-limit' });

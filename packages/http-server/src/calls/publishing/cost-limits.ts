@@ -19,10 +19,8 @@ export function checkCosts(
 ): ErrorReply | undefined {
   if (!messages.some(hasCheckedCost)) return undefined;
   const { owner = topic, rates = [] } = node.queue.rates.usage(topic, logTimeOf(node)) ?? {};
-  // Setting a rate on a sharing topic would end its sharing, so the advice names the owner.
-  const ownerName = grant.may('any-token', owner)
-    ? `topic ${quote(owner)}`
-    : 'the topic that owns it';
+  // Setting a rate on a sharing topic would end its sharing, so the error names the owner.
+  const ownerName = grant.may('any-token', owner) ? `topic ${quote(owner)}` : 'another topic';
   for (const [position, message] of messages.entries()) {
     if (!hasCheckedCost(message)) continue;
     for (const [unit, amount] of Object.entries(message.job?.cost ?? {})) {
@@ -30,7 +28,7 @@ export function checkCosts(
       if (exceeded === undefined) continue;
       return new ErrorReply(
         'cost-above-limit',
-        `A job costs ${amount} ${unit}, which exceeds the rate limit of ${formatRate(exceeded)} of topic ${quote(topic)}, so nothing was published. Split the job, or raise the limit on ${ownerName}.`,
+        `A job costs ${amount} ${unit}, which exceeds the rate limit of ${formatRate(exceeded)} of ${ownerName}, so nothing was published. Split the job, or raise that topic's limit.`,
       ).withFields({ field: `${list === undefined ? '' : `${list}.${position}.`}cost.${unit}` });
     }
   }
