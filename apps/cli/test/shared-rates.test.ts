@@ -90,6 +90,27 @@ describe('rrmq apply with shared rates', () => {
     expect(out).toContain('delete topic "a" and its 1 job');
   });
 
+  it.each<[string, object]>([
+    ['take its rates from', { a: {}, added: {} }],
+    ['prune', { added: {} }],
+  ])(
+    'refuses to %s the owner of a hidden topic before it changes anything',
+    async (how, topics) => {
+      const before = { a: OWNER, b: { rateFrom: 'a' } };
+      await apply({ topics: before }, '--prune');
+      const name = how.replaceAll(' ', '-');
+      const { token } = await nodes.client.tokens.create({ name, scopes: ['manage:a*'] });
+      for (const option of ['--dry-run', '--yes']) {
+        const { code, err } = await nodes.run(['apply', '-f', '-', '--prune', option], {
+          env: { RRMQ_TOKEN: token },
+          stdin: [JSON.stringify({ topics })],
+        });
+        expect([code === 0, err]).toEqual([false, expect.stringContaining('another topic shares')]);
+      }
+      expect(await exportTopics()).toEqual(before);
+    },
+  );
+
   it('needs the manage scope on a new owner, but not on the present one', async () => {
     await apply({ topics: { a: OWNER, b: { rateFrom: 'a' }, c: {} } }, '--prune');
     const scopes = ['manage:b', 'manage:c'];
