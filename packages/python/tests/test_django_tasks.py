@@ -125,13 +125,14 @@ def test_only_a_direct_publish_is_refused_for_its_cost(app: App) -> None:
     summarize, topic = app.tasks.summarize, app.backend.get_topic()
     summarize.enqueue("abc")
     with pytest.raises(rrmq.RrmqError) as caught:
-        summarize.enqueue("too long")
+        topic.publish(None, cost={"tokens": 8})
     assert caught.value.code == "cost-above-limit"
     with transaction.atomic(using="orders"):
         summarize.enqueue("too long")
         enqueue_on_commit(summarize, "far too long")
         publish_on_commit(topic, None, cost={"tokens": 20}, using="orders")
-    assert [each.cost for each in topic.peek()] == [{"tokens": amount} for amount in (3, 8, 12, 20)]
+        transaction.on_commit(lambda: summarize.enqueue("later on."), using="orders")
+    assert [each.cost for each in topic.peek()] == [{"tokens": amount} for amount in (3, 8, 12, 20, 9)]
 
 
 @pytest.mark.parametrize("name", ["echo", "echo_async"])

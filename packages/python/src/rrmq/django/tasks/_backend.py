@@ -310,6 +310,8 @@ class Backend(BaseTaskBackend):
     ) -> AnyResult:
         """Publishes a call. If it has waited for a commit, this updates the result that its caller has."""
         replies: list[Json] = []
+        # Any call may follow a commit, because Django advises `transaction.on_commit(task.enqueue)`.
+        encoded = skip_cost_check(encoded)
         predecessor = find_predecessor(encoded)
         [receipt] = self._with_topic(
             call, lambda topic: run_blocking(topic._publish([encoded], replies, predecessor))
@@ -343,7 +345,7 @@ class Backend(BaseTaskBackend):
 
         def publish() -> None:
             _uncommitted.pop(result.id if result else "", None)
-            self._publish(call, message, skip_cost_check(encoded), result)
+            self._publish(call, message, encoded, result)
 
         on_commits(databases, publish)
 
