@@ -316,6 +316,18 @@ describe('the cost of a job', () => {
     expect(await t.receive()).toMatchObject({ cost: large.cost });
   });
 
+  it("is refused with the name of the limit's owner, if the token can see it", async () => {
+    await using t = await startSharing();
+    const large = { body: 1, cost: { tokens: 1001 } };
+    const path = 'topics/orders/messages';
+    expect(await t.send('POST', path, large)).toMatchObject({
+      detail: expect.stringContaining('1000 tokens/1m of topic "mails"'),
+    });
+    const hidden = await t.send('POST', path, large, await bearerOf(t.node, 'publish:orders'));
+    expect(hidden).toMatchObject({ code: 'cost-above-limit' });
+    expect(JSON.stringify(hidden)).not.toContain('mails');
+  });
+
   it('does not refuse the repeat of a publish after the limit was lowered', async () => {
     await using t = await JobCalls.start({ rate: TOKENS });
     const producer = { 'Producer-Id': 'p', 'Producer-Epoch': '1', 'Producer-Sequence': '1' };
@@ -354,6 +366,20 @@ describe('the diagnosis of a rate', () => {
     expect(await t.receive()).toMatchObject({ id: '1-2' });
   });
 
+  const hourly = { limit: 1, periodMs: 3_600_000 };
+
+  it.each<[string, object]>([
+    ['rate-limit', { rate: daily, keys: { rate: hourly } }],
+    ['key-rate-limit', { rate: hourly, keys: { rate: daily } }],
+  ])('names the %s if it holds a job for longer than the other rate', async (cause, settings) => {
+    await using t = await JobCalls.start(settings);
+    for (let count = 0; count < 2; count += 1) await t.publish({ key: 'acme' });
+    await t.complete(1);
+    const time = '2026-01-01T04:48:00.000Z';
+    for (const path of ['topics/orders', 'topics/orders/messages/1-2'])
+      expect(await t.get(`${path}/diagnosis`)).toMatchObject({ cause, until: time });
+  });
+
   it('names the owner, the unit, the cost and the start of a shared rate', async () => {
     await using t = await startSharing();
     await t.ok('POST', 'topics/mails/messages', { body: 1, cost });
@@ -363,7 +389,9 @@ describe('the diagnosis of a rate', () => {
     for (const path of ['topics/orders', JOB]) {
       expect(await t.get(`${path}/diagnosis`)).toMatchObject({
         cause: 'rate-limit',
-        summary: expect.stringMatching(/1000 tokens\/1m.*"mails".*600 tokens.*costs 500 tokens/),
+        summary: expect.stringMatching(
+          /1000 tokens\/1m.*"mails".*600 of 1,000 tokens.*costs 500 tokens/,
+        ),
         command:
           "rrmq topic set mails --rate '100 calls/1m' --rate '2000 tokens/1m, default cost 10, burst 1000'",
         owner: 'mails',
@@ -378,6 +406,24 @@ describe('the diagnosis of a rate', () => {
     expect(await t.receive()).toBeUndefined();
     await t.advance(1);
     expect(await t.receive()).toMatchObject({ id: '1-1' });
+  });
+
+  it('says that one of several rates is used up, and does not guess the last start', async () => {
+    await using t = await JobCalls.start({ rate: [{ ...daily, limit: 2, burst: 2 }, TOKENS] });
+    for (let count = 0; count < 4; count += 1) await t.publish();
+    for (let count = 0; count < 2; count += 1) await t.complete(1);
+    expect((await t.get('topics/orders/diagnosis'))['summary']).toBe(
+      "The topic's rate limit of 2/1d holds back 2 ready jobs. Jobs have used 2 of 2 deliveries in the last 1d. The next job should start at 2026-01-02T00:00:00.000Z.",
+    );
+  });
+
+  it('explains a daily quota of calls without naming the cost of one call', async () => {
+    await using t = await JobCalls.start({ rate: { ...daily, unit: 'calls' } });
+    for (let count = 0; count < 2; count += 1) await t.publish();
+    await t.complete(1);
+    expect((await t.get('topics/orders/diagnosis'))['summary']).toBe(
+      "The topic's rate limit of 5 calls/1d holds back 1 ready job. The limit spaces jobs evenly. The next job should start at 2026-01-01T04:48:00.000Z.",
+    );
   });
 
   it('blames the burst while the period still has room', async () => {
