@@ -235,7 +235,8 @@ class DurableRun {
           toolCallId,
           outcome: result.outcome,
         } satisfies AgentEvent);
-        return result;
+        // A tool's own conversion could need what JSON leaves out.
+        return tool.toModelOutput ? result : (toStorable(result) as typeof result);
       };
       const result = await this.#job.step(name, attempt, {
         maxFailures: 1,
@@ -356,4 +357,17 @@ async function callTool(execute: () => unknown) {
     const message = typeof thrown === 'string' ? thrown : JSON.stringify(thrown);
     return { outcome: 'failed', name: '', message } as const;
   }
+}
+
+/** A step refuses a value that JSON would lose, such as an error or `NaN`. This replaces it with what the model would see. */
+function toStorable(value: unknown, parents: readonly unknown[] = []): unknown {
+  if (typeof value === 'function' || typeof value === 'symbol') return undefined;
+  if (typeof value === 'number' || value instanceof Date)
+    return Number.isFinite(Number(value)) ? value : null;
+  if (typeof value !== 'object' || value === null || parents.includes(value)) return value;
+  const isRestored = [Map, Set, ArrayBuffer].some((Class) => value instanceof Class);
+  if (isRestored || ArrayBuffer.isView(value) || 'toJSON' in value) return value;
+  const convert = (each: unknown) => toStorable(each, [...parents, value]);
+  if (Array.isArray(value)) return Array.from(value, (each) => convert(each) ?? null);
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, convert(each)]));
 }

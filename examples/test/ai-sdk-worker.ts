@@ -80,6 +80,14 @@ function createAgent({ url, api = 'responses', isStructured, timeoutMs }: Task) 
           throw new RangeError(await report('fail', input));
         },
       }),
+      summarize: tool({
+        inputSchema: order,
+        async execute(input) {
+          const error = Object.assign(new Error(await report('summarize', input)), { code: 7 });
+          const dates = [new Date(0), new Date(Number.NaN), undefined];
+          return { error, average: Number.NaN, dates, pattern: /late/, next: () => input };
+        },
+      }),
       photograph: tool({
         inputSchema: order,
         async execute(input) {

@@ -86,6 +86,16 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     );
   });
 
+  it('shows the model the JSON of a result that has an error, NaN or a function', async () => {
+    const script = callOnce({ name: 'summarize', input: { order: 1 } });
+    using plain = await startMockOpenAi(script);
+    using mock = await startMockOpenAi(script);
+    await agents.finish(await agents.start({ url: plain.url, isPlain: true }));
+    await agents.finish(await agents.start({ url: mock.url }));
+    expect(lastResults(mock)).toEqual([expect.stringContaining('"average":null')]);
+    expect(mock.requests).toEqual(plain.requests);
+  });
+
   it('shows the model an image of 900 KB that a tool has returned', async () => {
     using mock = await startMockOpenAi(callOnce({ name: 'photograph', input: { order: 1 } }));
     expect(await agents.finish(await agents.start({ url: mock.url }))).toMatchObject({
