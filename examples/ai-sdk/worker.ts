@@ -14,6 +14,13 @@ import { runAgent } from './run-agent.ts';
 /** A question with all responses to it. The history is shortened by whole exchanges, so each tool call keeps its result. */
 type Exchange = ModelMessage[];
 
+/** Replaces the responses of a failed reply, because one of them, such as a large tool result, could make every later call fail. */
+const FAILED_REPLY: ModelMessage = {
+  role: 'assistant',
+  content:
+    'My reply has failed. I may already have called tools, so I must check before I repeat any.',
+};
+
 const chats = defineChats<Exchange>('ai-sdk-chats');
 
 const converse: Handler<Handover<Exchange>> = async (job) => {
@@ -23,13 +30,15 @@ const converse: Handler<Handover<Exchange>> = async (job) => {
     const text = await readMessage(job, unread);
     if (text === undefined) return;
     const earlier = history.flat();
-    const prompt: Exchange = [...earlier, { role: 'user', content: text }];
+    const question: ModelMessage = { role: 'user', content: text };
+    const prompt = [...earlier, question];
     try {
       const { messages } = await runAgent(job, agent, prompt, { name: `reply-${turn}` });
       history.push(messages.slice(earlier.length));
     } catch (error) {
       await job.step(`report-${turn}`, () => console.error('The agent has failed:', error));
       job.emit({ kind: 'failure', text: 'Sorry, I could not answer that.' });
+      history.push([question, FAILED_REPLY]);
     }
   }
   await rollOver(job, chats, { history, unread });

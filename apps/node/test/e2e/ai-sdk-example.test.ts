@@ -246,6 +246,7 @@ const browserPath = findBrowser();
       await send('Which orders are late?');
       await card('"order": 41').getByRole('button', { name: 'Deny' }).click();
       await card('"order": 41').waitFor({ state: 'detached' });
+      expect(JSON.stringify(mock.requests.at(-1))).toMatch(/Hello.+may already have called tools/);
       // The second click of a double click can hit the card that has moved up.
       await card('"order": 42')
         .getByRole('button', { name: 'Deny' })
