@@ -62,6 +62,14 @@ it('has every example unchanged in the single file, except those in comments', (
   expect(whole).not.toContain('after-release');
 });
 
+it('has the source file that a guide tells the reader to copy', () => {
+  const source = 'examples/ai-sdk/run-agent.ts';
+  for (const file of ['llms.txt', 'manual/docs/guides/agents.md'])
+    expect(listTargets(file)).toContain(`manual/${source}.md`);
+  for (const file of ['llms-full.txt', `manual/${source}.md`])
+    expect(readOutput(file).includes(read(source))).toBe(true);
+});
+
 it('uses the pages that a release has changed', () => {
   expect(readOutput('llms.txt')).toContain('- [Policy of the release](manual/SECURITY.md)\n');
 });

@@ -3,15 +3,36 @@
  * `manual` has the pages that it lists, and `llms-full.txt` has all pages in one Markdown file. Every link is relative,
  * so the same files work on the documentation site and in an installed package.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { changeProse, readUserPages, replaceLinks } from './user-pages.mjs';
+import { root } from './workspace.mjs';
 
 const FOLDER = 'manual';
 const CONTENTS = 'docs/README.md';
 
 /** @typedef {ReadonlyMap<string, string>} Pages The text of each page, by its path in the repository. */
 /** @typedef {{ title: string, files: string[] }} Section */
+
+/**
+ * Returns a page for each source file of an example that a guide links to, because the reader has no repository to copy it from.
+ * @param {Pages} pages
+ * @returns {Pages}
+ */
+function readExampleSources(pages) {
+  /** @type {Map<string, string>} */
+  const sources = new Map();
+  for (const [file, page] of pages) {
+    if (!file.startsWith('docs/guides/')) continue;
+    replaceLinks(page, file, ({ target }) => {
+      if (!/^examples\/.+\.ts$/.test(target)) return '';
+      const code = readFileSync(join(root, target), 'utf8');
+      sources.set(`${target}.md`, `# ${target}\n\n\`\`\`ts\n${code}\`\`\`\n`);
+      return '';
+    });
+  }
+  return sources;
+}
 
 /**
  * Returns the sections of the table of contents. An overview such as `semantics.md` is followed by the pages in the
@@ -42,11 +63,11 @@ function listSections(pages) {
  * @returns {string}
  */
 function convertPage(pages, file, folder) {
-  const linked = replaceLinks(pages.get(file) ?? '', file, ({ kind, label, target, anchor }) =>
-    kind === 'page'
-      ? `[${label}](${posix.relative(`/${folder}`, `/${FOLDER}/${target}`)}${anchor})`
-      : label,
-  );
+  const linked = replaceLinks(pages.get(file) ?? '', file, ({ label, target, anchor }) => {
+    const page = [target, `${target}.md`].find((each) => pages.has(each));
+    if (page === undefined) return label;
+    return `[${label}](${posix.relative(`/${folder}`, `/${FOLDER}/${page}`)}${anchor})`;
+  });
   return changeProse(linked, (prose) =>
     prose.replaceAll(/^ *\|.*/gm, (row) => row.replaceAll(/(?<=\S) +\||-{4,}/g, shortenPadding)),
   );
@@ -98,13 +119,18 @@ function buildIndex(pages, sections) {
  * @returns {void}
  */
 export function writeAssistantManual(target, changes) {
-  const pages = readUserPages(changes);
+  const userPages = readUserPages(changes);
+  const sources = readExampleSources(userPages);
+  const pages = new Map([...userPages, ...sources]);
   for (const file of pages.keys()) {
     const path = posix.join(FOLDER, file);
     mkdirSync(dirname(join(target, path)), { recursive: true });
     writeFileSync(join(target, path), convertPage(pages, file, posix.dirname(path)));
   }
-  const sections = listSections(pages);
+  const sections = [
+    ...listSections(userPages),
+    { title: 'Example code', files: [...sources.keys()] },
+  ];
   writeFileSync(join(target, 'llms.txt'), buildIndex(pages, sections));
   const parts = sections
     .flatMap(({ files }) => files)
