@@ -172,6 +172,24 @@ describe('the snippets in the manual', () => {
     );
   });
 
+  it('the refund example pays what was described, even if the body changes during the wait', async () => {
+    const page = readFileSync(join(repository, 'docs/guides/durable-steps.md'), 'utf8');
+    const recipe = page
+      .match(/(?<=^```ts\n).*?(?=^```$)/gms)
+      ?.find((code) => code.includes('description: { refund'));
+    const program = `
+      await client.topics.ensure('refunds', { retention: { maxMessages: 1 } });
+      const refunds = client.topic('refunds');
+      const pay = (amount) => console.log('paid', amount);
+      ${recipe}
+      const { id } = await refunds.publish(12);
+      for await (const { state } of refunds.watch(id)) if (state === 'waiting') break;
+      await refunds.change(id, { body: 1200 });
+      await refunds.signal(id, 'approved');
+      await refunds.waitFor(id);`;
+    expect(await runPage(`\`\`\`js\n${program}\n\`\`\``)).toBe('paid 12\n');
+  });
+
   it('covers every guide', () => {
     const guides = readdirSync(join(repository, 'docs/guides')).map(
       (name) => `docs/guides/${name}`,
