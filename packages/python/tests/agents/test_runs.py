@@ -245,6 +245,27 @@ def test_a_tool_can_delegate_to_an_agent_whose_calls_are_retried(
     assert len(provider.requests) == 6
 
 
+@pytest.mark.parametrize("is_recorded", [False, True])
+def test_a_resumed_run_counts_the_usage_of_its_delegates(
+    stage: Stage, provider: Provider, model: Model, is_recorded: bool
+) -> None:
+    agent, expert = Agent(model, deps_type=rrmq.AsyncJob), Agent(model)
+
+    @agent.tool
+    async def consult(ctx: RunContext[Job], question: str) -> str:
+        if is_recorded:
+            return (await run_agent(ctx.deps, expert, question, usage=ctx.usage)).output
+        return (await expert.run(question, usage=ctx.usage)).output
+
+    async def count(job: Job) -> object:
+        usage = (await run_agent(job, agent, job.body, deps=job)).usage
+        return usage.requests, usage.tool_calls, usage.input_tokens
+
+    delegate = call_tools([("consult", {"question": each}) for each in "ab"])
+    provider.respond = lambda request: delegate(request) if request.get("tools") else Reply("Yes.")
+    assert run_twice(stage, count) == (4, 2, 40)
+
+
 def test_a_run_can_choose_another_model(stage: Stage, provider: Provider, model: Model) -> None:
     with Provider() as other:
         assert answer_twice(stage, Agent(model), model=create_model(other.url)) == "Hello."

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from contextlib import nullcontext
+from dataclasses import replace
 from typing import Any
 
 from pydantic_ai import (
@@ -21,6 +21,7 @@ from ._approvals import ask
 from ._events import emit_events
 from ._run import ONCE, RETRIED, current_run
 from ._toolsets import disconnected, make_reopenable, refuse_unrecorded
+from ._usage import run_tool_step, separate_usage
 
 
 def _label_call(ctx: RunContext[Any], call: ToolCallPart) -> str:
@@ -43,7 +44,7 @@ class _Backend(durable_exec.JournalCallableOperationBackend[StepPolicy]):
         if run.step or isinstance(operation_id, durable_exec.EventStreamHandlerId):
             return await body()
         if isinstance(operation_id, durable_exec.ToolsetCallToolId):
-            return await run.run_step(run.name_step("call"), config, body)
+            return await run_tool_step(run, body)
         is_discovery = isinstance(
             operation_id, durable_exec.ToolsetGetToolsId | durable_exec.ToolsetGetInstructionsId
         )
@@ -110,7 +111,9 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
         run = current_run.get(None)
-        with run.within(_label_call(ctx, call)).enter() if run else nullcontext():
+        if run is None or run.step:
+            return await super().wrap_tool_execute(ctx, call=call, **rest)
+        with separate_usage(ctx) as usage, replace(run.within(_label_call(ctx, call)), usage=usage).enter():
             return await super().wrap_tool_execute(ctx, call=call, **rest)
 
     async def handle_deferred_tool_calls(

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from pydantic_ai import ModelHTTPError
+from pydantic_ai import ModelHTTPError, RunUsage
 from pydantic_ai.durable_exec import is_non_retryable, model_error_retry_after, record_durable_unit
 from pydantic_ai.exceptions import ModelRequestRejectedError
 
@@ -40,6 +40,8 @@ class Run:
     streams: bool
     step: StepContext | None = None
     """The step in which the calling code runs."""
+    usage: RunUsage = field(default_factory=RunUsage)
+    """The `ctx.usage` of the tool call in which the calling code runs."""
     name_counts: Counter[str] = field(default_factory=Counter)
     running_steps: set[StepContext] = field(default_factory=set)
     toolsets: list[Any] = field(default_factory=list)
