@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
-from pydantic import BaseModel
+from pydantic import BaseModel, Field
 from pydantic_ai import (
     AbstractToolset,
     Agent,
@@ -110,6 +110,18 @@ def test_a_tool_that_asks_the_model_to_retry_is_recorded(
     answer = answer_twice(stage, agent)
     assert "Try 2." in answer and answer.endswith("| Right.")
     assert calls == [1, 2]
+
+
+def test_the_model_sees_the_aliases_in_the_result_of_a_tool(
+    stage: Stage, provider: Provider, model: Model
+) -> None:
+    class Price(BaseModel):
+        amt: int = Field(serialization_alias="cents")
+
+    agent = Agent(model)
+    agent.tool_plain(name="list_prices")(lambda: [Price(amt=5)])
+    provider.respond = call_tools([("list_prices", {})])
+    assert answer_twice(stage, agent) == '[{"cents":5}]'
 
 
 def test_a_tool_that_raises_runs_once(stage: Stage, provider: Provider, model: Model) -> None:

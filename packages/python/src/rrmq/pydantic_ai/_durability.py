@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any
 
+from pydantic import TypeAdapter
 from pydantic_ai import (
     AbstractToolset,
     DeferredToolRequests,
@@ -27,6 +28,20 @@ from ._usage import run_tool_step, separate_usage
 def _label_call(ctx: RunContext[Any], call: ToolCallPart) -> str:
     # Providers reuse the IDs of tool calls in later turns.
     return f"{call.tool_name}@{ctx.run_step}.{call.tool_call_id}"
+
+
+class _Codec(durable_exec.DurabilityCodec):
+    """Records a tool's result with the aliases of its fields, which the model sees in any other run."""
+
+    _tool_result: TypeAdapter[Any] = TypeAdapter(durable_exec.CallToolResult)
+
+    def dump(self, tp: Any, value: Any) -> Any:
+        if tp is durable_exec.CallToolResult:
+            return self._tool_result.dump_python(value, mode="json", by_alias=True)
+        return durable_exec.JSON_CODEC.dump(tp, value)
+
+    def load(self, tp: Any, payload: Any) -> Any:
+        return durable_exec.JSON_CODEC.load(tp, payload)
 
 
 class _Backend(durable_exec.JournalCallableOperationBackend[StepPolicy]):
@@ -63,7 +78,7 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
         engine_name="RRMQ",
         durable_unit_noun="step",
         durable_container_noun="job",
-        codec=durable_exec.JSON_CODEC,
+        codec=_Codec(),
         serialization_failure=lambda error: Reject(f"The agent's step has an invalid result: {error}"),
         # A resumed job does not connect to an MCP server only to pass through its recorded calls.
         toolset_lifecycles={
