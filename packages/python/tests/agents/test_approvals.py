@@ -8,6 +8,9 @@ from cluster import until
 from pydantic_ai import Agent, ApprovalRequired, DeferredToolRequests, FunctionToolset, RunContext
 from pydantic_ai.models import Model
 
+import rrmq
+from rrmq.pydantic_ai import run_agent
+
 from .provider import Provider, call_tools
 from .stage import Stage, list_approvals
 
@@ -89,6 +92,24 @@ def test_a_toolset_that_was_built_for_the_run_works_after_the_wait(
     id = stage.publish(agent)
     stage.topic.signal(id, stage.wait_for_approvals(id)[0]["name"], True)
     assert stage.wait(id) == "Closed."
+
+
+def test_a_delegate_returns_its_requests_instead_of_waiting_unseen(
+    stage: Stage, provider: Provider, model: Model, agent: Agent[Any, Any], refunds: list[object]
+) -> None:
+    outer = Agent(model, deps_type=rrmq.AsyncJob)
+
+    @outer.tool
+    async def consult(ctx: RunContext[rrmq.AsyncJob[Any]]) -> str:
+        return type((await run_agent(ctx.deps, agent, "refund")).output).__name__
+
+    async def handle(job: rrmq.AsyncJob[Any]) -> str:
+        return (await run_agent(job, outer, "consult", deps=job)).output
+
+    scripts = {"consult": call_tools([("consult", {})]), "refund": call_tools([("refund", {"note": "a"})])}
+    provider.respond = lambda request: scripts[request["messages"][0]["content"]](request)
+    stage.start(handle)
+    assert (stage.wait(stage.topic.publish(None).id), refunds) == ("DeferredToolRequests", [])
 
 
 def test_an_invalid_answer_leaves_the_request_open(

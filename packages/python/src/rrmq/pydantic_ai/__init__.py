@@ -37,8 +37,10 @@ async def run_agent(
         model = options.get("model")
         models = {"run": model} if isinstance(model, Model) and model is not agent.model else None
         options["capabilities"] = [*(options.get("capabilities") or ()), RrmqDurability(models=models)]
-    if (outer := current_run.get(None)) and outer.step:
+    outer = current_run.get(None)
+    is_delegate = bool(outer and outer.step)
+    if outer and is_delegate:
         name = f"{outer.prefix}:{name}"  # A tool can delegate to another agent in each of its calls.
-    with Run(job, name, stream).enter(), replay_scope():
+    with Run(job, name, stream, is_delegate).enter(), replay_scope():
         # Otherwise, an unnamed agent would be named after the parameter of this function.
         return await agent.run(prompt, **{"infer_name": False, **options})

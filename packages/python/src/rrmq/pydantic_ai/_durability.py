@@ -135,7 +135,8 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests
     ) -> DeferredToolResults | None:
         run = current_run.get(None)
-        if run is None or run.step or not requests.approvals:
+        # A wait inside a tool's step would keep the job's slot, and the job would not be listed as waiting.
+        if run is None or run.step or run.is_delegate or not requests.approvals:
             return None
         calls = requests.approvals
         async with disconnected(run):

@@ -38,6 +38,8 @@ class Run:
     job: AsyncJob[Any]
     prefix: str
     streams: bool
+    is_delegate: bool
+    """Whether a tool of another run has started this run."""
     step: StepContext | None = None
     """The step in which the calling code runs."""
     usage: RunUsage = field(default_factory=RunUsage)
