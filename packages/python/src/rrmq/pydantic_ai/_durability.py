@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import replace
+from contextlib import nullcontext
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -22,7 +22,7 @@ from ._approvals import ask
 from ._events import emit_events
 from ._run import ONCE, RETRIED, current_run
 from ._toolsets import disconnected, make_reopenable, refuse_unrecorded
-from ._usage import run_tool_step, separate_usage
+from ._usage import SeparateUsage, run_tool_step
 
 
 def _label_call(ctx: RunContext[Any], call: ToolCallPart) -> str:
@@ -118,7 +118,8 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
             return super().get_wrapper_toolset(toolset)
         toolset = toolset.visit_and_replace(make_reopenable)
         # The visitor does not reach the toolsets that the base class has made durable.
-        return (super().get_wrapper_toolset(toolset) or toolset).visit_and_replace(refuse_unrecorded)
+        toolset = (super().get_wrapper_toolset(toolset) or toolset).visit_and_replace(refuse_unrecorded)
+        return SeparateUsage(toolset)
 
     async def durable_sleep(self, seconds: float) -> None:
         run = current_run.get()
@@ -126,9 +127,7 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
 
     async def wrap_tool_execute(self, ctx: RunContext[Any], *, call: ToolCallPart, **rest: Any) -> Any:
         run = current_run.get(None)
-        if run is None or run.step:
-            return await super().wrap_tool_execute(ctx, call=call, **rest)
-        with separate_usage(ctx) as usage, replace(run.within(_label_call(ctx, call)), usage=usage).enter():
+        with run.within(_label_call(ctx, call)).enter() if run else nullcontext():
             return await super().wrap_tool_execute(ctx, call=call, **rest)
 
     async def handle_deferred_tool_calls(

@@ -1,26 +1,28 @@
 """Records the usage that a tool adds to `ctx.usage`, as it does when it delegates to another agent."""
 
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Awaitable, Callable
 from copy import copy
+from dataclasses import replace
 from typing import Any
 
-from pydantic_ai import RunContext, RunUsage
+from pydantic_ai import RunContext, RunUsage, ToolsetTool, WrapperToolset
 from pydantic_ai.durable_exec import JSON_CODEC
 
-from ._run import ONCE, Run
+from ._run import ONCE, Run, current_run
 
 
-@contextmanager
-def separate_usage(ctx: RunContext[Any]) -> Iterator[RunUsage]:
-    """Gives a tool call its own copy of the usage, so that parallel calls do not record each other's."""
-    shared, before = ctx.usage, copy(ctx.usage)
-    ctx.usage = own = copy(shared)
-    try:
-        yield own
-    finally:
-        ctx.usage = shared
-        shared.incr(own - before)
+class SeparateUsage(WrapperToolset[Any]):
+    """Gives each tool call its own copy of the usage, so that parallel calls do not record each other's."""
+
+    async def call_tool(
+        self, name: str, tool_args: dict[str, Any], ctx: RunContext[Any], tool: ToolsetTool[Any]
+    ) -> Any:
+        before, own = copy(ctx.usage), copy(ctx.usage)
+        try:
+            with replace(current_run.get(), usage=own).enter():
+                return await super().call_tool(name, tool_args, replace(ctx, usage=own), tool)
+        finally:
+            ctx.usage.incr(own - before)
 
 
 async def run_tool_step(run: Run, body: Callable[[], Awaitable[Any]]) -> object:
