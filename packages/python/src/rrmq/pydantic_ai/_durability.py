@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import nullcontext
+from functools import cached_property
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -33,7 +34,10 @@ def _label_call(ctx: RunContext[Any], call: ToolCallPart) -> str:
 class _Codec(durable_exec.DurabilityCodec):
     """Records a tool's result with the aliases of its fields, which the model sees in any other run."""
 
-    _tool_result: TypeAdapter[Any] = TypeAdapter(durable_exec.CallToolResult)
+    @cached_property
+    def _tool_result(self) -> TypeAdapter[Any]:
+        # The schema includes the application's classes of events, which do not exist yet at import.
+        return TypeAdapter(durable_exec.CallToolResult)
 
     def dump(self, tp: Any, value: Any) -> Any:
         if tp is durable_exec.CallToolResult:
