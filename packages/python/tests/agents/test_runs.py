@@ -284,6 +284,16 @@ def test_a_run_can_choose_another_model(stage: Stage, provider: Provider, model:
     assert (len(provider.requests), len(other.requests)) == (0, 1)
 
 
+def test_an_agent_without_a_model_takes_that_of_the_run(
+    stage: Stage, provider: Provider, model: Model
+) -> None:
+    agent = Agent()
+    agent.tool_plain(name="greet")(lambda: "Hi.")
+    provider.respond = call_tools([("greet", {})])
+    assert answer_twice(stage, agent, model=model) == "Hi."
+    assert (len(provider.requests), agent.model) == (2, None)
+
+
 def test_an_agent_can_name_its_fallback_model(stage: Stage, provider: Provider, model: Model) -> None:
     provider.respond = lambda _: Reply("No.", status=400)
     with Provider() as other:

@@ -1,8 +1,9 @@
 """Runs a Pydantic AI agent in a job, with a durable step for each model call and each tool call."""
 
+from copy import copy
 from typing import Any, TypeVar
 
-from pydantic_ai import AgentRunResult
+from pydantic_ai import Agent, AgentRunResult
 from pydantic_ai.agent import AbstractAgent
 from pydantic_ai.durable_exec import replay_scope
 from pydantic_ai.models import Model
@@ -35,6 +36,10 @@ async def run_agent(
         raise TypeError(f"run_agent() needs the job of an async handler, but it got {job!r}.")
     if RrmqDurability.from_agent(agent) is None:
         model = options.get("model")
+        if isinstance(agent, Agent) and agent.model is None:
+            # The framework makes only an agent with a model of its own durable.
+            agent = copy(agent)
+            agent.model = model
         models = {"run": model} if isinstance(model, Model) and model is not agent.model else None
         options["capabilities"] = [*(options.get("capabilities") or ()), RrmqDurability(models=models)]
     outer = current_run.get(None)
