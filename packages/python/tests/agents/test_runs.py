@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
@@ -16,6 +17,7 @@ from pydantic_ai import (
     AbstractToolset,
     Agent,
     BinaryContent,
+    CustomEvent,
     FunctionToolset,
     ModelHTTPError,
     ModelRetry,
@@ -213,6 +215,24 @@ def test_tokens_are_joined_but_not_held_while_the_model_pauses(
     may_continue.set()
     assert stage.wait(id) == join_text(events := read_output(stage.topic, id)) == text
     assert len(events) < 500
+
+
+@dataclass(kw_only=True)
+class Progress(CustomEvent):
+    percent: int
+
+
+def test_the_output_has_the_fields_of_a_custom_event(stage: Stage, provider: Provider, model: Model) -> None:
+    agent = Agent(model)
+
+    @agent.tool
+    async def work(ctx: RunContext[Any]) -> None:
+        await ctx.emit(Progress(percent=50))
+
+    provider.respond = call_tools([("work", {})])
+    stage.wait(id := stage.publish(agent, stream=True))
+    events = [each for each in read_output(stage.topic, id) if each["event_kind"] == "custom"]
+    assert [each.get("percent") for each in events] == [50]
 
 
 def test_runs_in_one_job_need_their_own_names(stage: Stage, provider: Provider, model: Model) -> None:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterable, Callable
-from functools import partial
+from functools import cache, partial
 from typing import Any
 
 from pydantic import TypeAdapter
@@ -15,7 +15,11 @@ JOIN_SECONDS = 0.1
 # This keeps a joined event far below the size limit of an output value.
 JOINED_CHARS_MAX = 16_384
 
-_EVENT: TypeAdapter[AgentStreamEvent] = TypeAdapter(AgentStreamEvent)
+
+@cache
+def _build_adapter() -> TypeAdapter[AgentStreamEvent]:
+    # The schema includes the application's classes of events, which do not exist yet at import.
+    return TypeAdapter(AgentStreamEvent)
 
 
 def _split_text(event: dict[str, Any]) -> tuple[str, dict[str, Any]] | None:
@@ -56,7 +60,9 @@ class TokenJoiner:
 
 def _dump(event: AgentStreamEvent) -> dict[str, Any]:
     # The section of an output event already tells the attempts of a model call apart.
-    dumped: dict[str, Any] = _EVENT.dump_python(event, mode="json", exclude_none=True, exclude={"origin"})
+    dumped: dict[str, Any] = _build_adapter().dump_python(
+        event, mode="json", exclude_none=True, exclude={"origin"}
+    )
     return dumped
 
 
