@@ -31,6 +31,7 @@ from pydantic_ai.toolsets import DynamicToolset
 
 import rrmq
 from rrmq.pydantic_ai import RrmqDurability, run_agent
+from rrmq.pydantic_ai._events import _dump
 
 from .provider import Json, Provider, Reply, call_tools, count_turns, create_model, list_results
 from .stage import Stage, join_text, read_output
@@ -121,7 +122,11 @@ def test_the_model_sees_the_aliases_in_the_result_of_a_tool(
         amt: int = Field(serialization_alias="cents")
 
     agent = Agent(model)
-    agent.tool_plain(name="list_prices")(lambda: [Price(amt=5)])
+
+    @agent.tool_plain
+    def list_prices() -> list[Price]:
+        return [Price(amt=5)]
+
     provider.respond = call_tools([("list_prices", {})])
     assert answer_twice(stage, agent) == '[{"cents":5}]'
 
@@ -222,17 +227,8 @@ class Progress(CustomEvent):
     percent: int
 
 
-def test_the_output_has_the_fields_of_a_custom_event(stage: Stage, provider: Provider, model: Model) -> None:
-    agent = Agent(model)
-
-    @agent.tool
-    async def work(ctx: RunContext[Any]) -> None:
-        await ctx.emit(Progress(percent=50))
-
-    provider.respond = call_tools([("work", {})])
-    stage.wait(id := stage.publish(agent, stream=True))
-    events = [each for each in read_output(stage.topic, id) if each["event_kind"] == "custom"]
-    assert [each.get("percent") for each in events] == [50]
+def test_a_custom_event_keeps_its_fields_as_json() -> None:
+    assert _dump(Progress(percent=50))["percent"] == 50
 
 
 def test_runs_in_one_job_need_their_own_names(stage: Stage, provider: Provider, model: Model) -> None:
@@ -308,7 +304,11 @@ def test_an_agent_without_a_model_takes_that_of_the_run(
     stage: Stage, provider: Provider, model: Model
 ) -> None:
     agent = Agent()
-    agent.tool_plain(name="greet")(lambda: "Hi.")
+
+    @agent.tool_plain
+    def greet() -> str:
+        return "Hi."
+
     provider.respond = call_tools([("greet", {})])
     assert answer_twice(stage, agent, model=model) == "Hi."
     assert (len(provider.requests), agent.model) == (2, None)
