@@ -7,15 +7,17 @@ import subprocess
 import sys
 import threading
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
-from pydantic import BaseModel
+from pydantic import BaseModel, Field
 from pydantic_ai import (
     AbstractToolset,
     Agent,
     BinaryContent,
+    CustomEvent,
     FunctionToolset,
     ModelHTTPError,
     ModelRetry,
@@ -29,6 +31,7 @@ from pydantic_ai.toolsets import DynamicToolset
 
 import rrmq
 from rrmq.pydantic_ai import RrmqDurability, run_agent
+from rrmq.pydantic_ai._events import _dump
 
 from .provider import Json, Provider, Reply, call_tools, count_turns, create_model, list_results
 from .stage import Stage, join_text, read_output
@@ -110,6 +113,22 @@ def test_a_tool_that_asks_the_model_to_retry_is_recorded(
     answer = answer_twice(stage, agent)
     assert "Try 2." in answer and answer.endswith("| Right.")
     assert calls == [1, 2]
+
+
+def test_the_model_sees_the_aliases_in_the_result_of_a_tool(
+    stage: Stage, provider: Provider, model: Model
+) -> None:
+    class Price(BaseModel):
+        amt: int = Field(serialization_alias="cents")
+
+    agent = Agent(model)
+
+    @agent.tool_plain
+    def list_prices() -> list[Price]:
+        return [Price(amt=5)]
+
+    provider.respond = call_tools([("list_prices", {})])
+    assert answer_twice(stage, agent) == '[{"cents":5}]'
 
 
 def test_a_tool_that_raises_runs_once(stage: Stage, provider: Provider, model: Model) -> None:
@@ -203,6 +222,15 @@ def test_tokens_are_joined_but_not_held_while_the_model_pauses(
     assert len(events) < 500
 
 
+@dataclass(kw_only=True)
+class Progress(CustomEvent):
+    percent: int
+
+
+def test_a_custom_event_keeps_its_fields_as_json() -> None:
+    assert _dump(Progress(percent=50))["percent"] == 50
+
+
 def test_runs_in_one_job_need_their_own_names(stage: Stage, provider: Provider, model: Model) -> None:
     agent = Agent(model)
 
@@ -245,10 +273,45 @@ def test_a_tool_can_delegate_to_an_agent_whose_calls_are_retried(
     assert len(provider.requests) == 6
 
 
+@pytest.mark.parametrize("is_recorded", [False, True])
+def test_a_resumed_run_counts_the_usage_of_its_delegates(
+    stage: Stage, provider: Provider, model: Model, is_recorded: bool
+) -> None:
+    agent, expert = Agent(model, deps_type=rrmq.AsyncJob), Agent(model)
+
+    @agent.tool
+    async def consult(ctx: RunContext[Job], question: str) -> str:
+        if is_recorded:
+            return (await run_agent(ctx.deps, expert, question, usage=ctx.usage)).output
+        return (await expert.run(question, usage=ctx.usage)).output
+
+    async def count(job: Job) -> object:
+        usage = (await run_agent(job, agent, job.body, deps=job)).usage
+        return usage.requests, usage.tool_calls, usage.input_tokens
+
+    delegate = call_tools([("consult", {"question": each}) for each in "ab"])
+    provider.respond = lambda request: delegate(request) if request.get("tools") else Reply("Yes.")
+    assert run_twice(stage, count) == (4, 2, 40)
+
+
 def test_a_run_can_choose_another_model(stage: Stage, provider: Provider, model: Model) -> None:
     with Provider() as other:
         assert answer_twice(stage, Agent(model), model=create_model(other.url)) == "Hello."
     assert (len(provider.requests), len(other.requests)) == (0, 1)
+
+
+def test_an_agent_without_a_model_takes_that_of_the_run(
+    stage: Stage, provider: Provider, model: Model
+) -> None:
+    agent = Agent()
+
+    @agent.tool_plain
+    def greet() -> str:
+        return "Hi."
+
+    provider.respond = call_tools([("greet", {})])
+    assert answer_twice(stage, agent, model=model) == "Hi."
+    assert (len(provider.requests), agent.model) == (2, None)
 
 
 def test_an_agent_can_name_its_fallback_model(stage: Stage, provider: Provider, model: Model) -> None:

@@ -3,8 +3,10 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import nullcontext
+from functools import cached_property
 from typing import Any
 
+from pydantic import TypeAdapter
 from pydantic_ai import (
     AbstractToolset,
     DeferredToolRequests,
@@ -21,11 +23,29 @@ from ._approvals import ask
 from ._events import emit_events
 from ._run import ONCE, RETRIED, current_run
 from ._toolsets import disconnected, make_reopenable, refuse_unrecorded
+from ._usage import SeparateUsage, run_tool_step
 
 
 def _label_call(ctx: RunContext[Any], call: ToolCallPart) -> str:
     # Providers reuse the IDs of tool calls in later turns.
     return f"{call.tool_name}@{ctx.run_step}.{call.tool_call_id}"
+
+
+class _Codec(durable_exec.DurabilityCodec):
+    """Records a tool's result with the aliases of its fields, which the model sees in any other run."""
+
+    @cached_property
+    def _tool_result(self) -> TypeAdapter[Any]:
+        # The schema includes the application's classes of events, which do not exist yet at import.
+        return TypeAdapter(durable_exec.CallToolResult)
+
+    def dump(self, tp: Any, value: Any) -> Any:
+        if tp is durable_exec.CallToolResult:
+            return self._tool_result.dump_python(value, mode="json", by_alias=True)
+        return durable_exec.JSON_CODEC.dump(tp, value)
+
+    def load(self, tp: Any, payload: Any) -> Any:
+        return durable_exec.JSON_CODEC.load(tp, payload)
 
 
 class _Backend(durable_exec.JournalCallableOperationBackend[StepPolicy]):
@@ -43,7 +63,7 @@ class _Backend(durable_exec.JournalCallableOperationBackend[StepPolicy]):
         if run.step or isinstance(operation_id, durable_exec.EventStreamHandlerId):
             return await body()
         if isinstance(operation_id, durable_exec.ToolsetCallToolId):
-            return await run.run_step(run.name_step("call"), config, body)
+            return await run_tool_step(run, body)
         is_discovery = isinstance(
             operation_id, durable_exec.ToolsetGetToolsId | durable_exec.ToolsetGetInstructionsId
         )
@@ -62,7 +82,7 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
         engine_name="RRMQ",
         durable_unit_noun="step",
         durable_container_noun="job",
-        codec=durable_exec.JSON_CODEC,
+        codec=_Codec(),
         serialization_failure=lambda error: Reject(f"The agent's step has an invalid result: {error}"),
         # A resumed job does not connect to an MCP server only to pass through its recorded calls.
         toolset_lifecycles={
@@ -102,7 +122,8 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
             return super().get_wrapper_toolset(toolset)
         toolset = toolset.visit_and_replace(make_reopenable)
         # The visitor does not reach the toolsets that the base class has made durable.
-        return (super().get_wrapper_toolset(toolset) or toolset).visit_and_replace(refuse_unrecorded)
+        toolset = (super().get_wrapper_toolset(toolset) or toolset).visit_and_replace(refuse_unrecorded)
+        return SeparateUsage(toolset)
 
     async def durable_sleep(self, seconds: float) -> None:
         run = current_run.get()
@@ -117,7 +138,8 @@ class RrmqDurability(durable_exec.BaseDurabilityCapability[Any]):
         self, ctx: RunContext[Any], *, requests: DeferredToolRequests
     ) -> DeferredToolResults | None:
         run = current_run.get(None)
-        if run is None or run.step or not requests.approvals:
+        # A wait inside a tool's step would keep the job's slot, and the job would not be listed as waiting.
+        if run is None or run.step or run.is_delegate or not requests.approvals:
             return None
         calls = requests.approvals
         async with disconnected(run):

@@ -8,7 +8,7 @@ from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from pydantic_ai import ModelHTTPError
+from pydantic_ai import ModelHTTPError, RunUsage
 from pydantic_ai.durable_exec import is_non_retryable, model_error_retry_after, record_durable_unit
 from pydantic_ai.exceptions import ModelRequestRejectedError
 
@@ -38,8 +38,12 @@ class Run:
     job: AsyncJob[Any]
     prefix: str
     streams: bool
+    is_delegate: bool
+    """Whether a tool of another run has started this run."""
     step: StepContext | None = None
     """The step in which the calling code runs."""
+    usage: RunUsage = field(default_factory=RunUsage)
+    """The `ctx.usage` of the tool call in which the calling code runs."""
     name_counts: Counter[str] = field(default_factory=Counter)
     running_steps: set[StepContext] = field(default_factory=set)
     toolsets: list[Any] = field(default_factory=list)
