@@ -1,12 +1,15 @@
 import { once } from 'node:events';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { headers } from '@rrmq/contract';
+import { logIndex } from '@rrmq/raft';
+import { afterLogIsApplied } from '../src/node/log-progress.ts';
 import {
   LargeTransfers,
   TURN_MS_MAX,
   WAIT_MS_MAX,
 } from '../src/wire/slow-clients/large-transfers.ts';
 import { received, startNode } from './support/node-under-test.ts';
+import { TestGroup } from './support/test-group.ts';
 import { TopicCalls } from './support/v1-topic-calls.ts';
 
 function after(delayMs: number, callback: () => void) {
@@ -78,6 +81,24 @@ describe('large transfers', () => {
   });
 });
 
+describe('a wait for the log', () => {
+  it.each([
+    ['the entries are applied', { applied: logIndex(1000) }],
+    ['the node loses its leadership', { role: 'follower' }],
+  ] as const)('ends once when %s', async (_, change) => {
+    const group = await TestGroup.start();
+    const then = jest.fn();
+    group.overrides = { last: logIndex(1000) };
+    afterLogIsApplied(group, then);
+    await group.run({ kind: 'advance' });
+    expect(then).not.toHaveBeenCalled();
+    group.overrides = { last: logIndex(2000), ...change };
+    await group.run({ kind: 'advance' });
+    await group.run({ kind: 'advance' });
+    expect(then).toHaveBeenCalledTimes(1);
+  });
+});
+
 describe('a node that transfers one large body at a time', () => {
   const body = 'x'.repeat(400_000);
 
@@ -91,6 +112,24 @@ describe('a node that transfers one large body at a time', () => {
     expect(published.map((messages) => messages.length)).toEqual(callers.map(() => 1));
     const responses = await Promise.all(callers.map(() => calls.receive({ max: 1 })));
     expect(responses.map(({ messages }) => messages[0]?.body === body)).not.toContain(false);
+  });
+
+  it('starts the next upload only once it has applied its log', async () => {
+    await using node = await startNode({ transferBytesMax: 1 });
+    const { group } = node;
+    await node.call('PUT', '/topic', { topic: 't' });
+    // The log has one more entry than the upload's own.
+    group.overrides = { last: logIndex(group.status().last + 2) };
+    await node.call('PUT', '/message', { topic: 't', message: body });
+    const text = JSON.stringify({ topic: 't', message: body });
+    const waiting = node.connect();
+    const answers = received(waiting);
+    waiting.write(
+      `PUT /message HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: ${text.length}\r\n${headers.progress}: 1\r\n\r\n${text}`,
+    );
+    expect(String(await once(waiting, 'data'))).toMatch(/^HTTP\/1\.1 102 /);
+    await group.run({ kind: 'advance' });
+    expect(await answers).toMatch(/HTTP\/1\.1 200 /);
   });
 
   it('reports progress to a waiting upload, and serves small requests in the meantime', async () => {

@@ -89,7 +89,7 @@ function asLeader(call: Call, then: () => MaybeReply): MaybeReply {
   return ready ? then() : retrySoon(call, () => asLeader(call, then));
 }
 
-export function whenApplied(call: Call, index: number, then: () => undefined): undefined {
+function whenApplied(call: Call, index: number, then: () => undefined): undefined {
   const { group, queue } = call.node;
   if (queue.appliedIndex >= index) return then();
   const release = group.keepCurrent?.();

@@ -10,7 +10,6 @@ import { INTERNAL_ERROR } from '../replies/errors.ts';
 import { ErrorReply } from '../replies/reply.ts';
 import { Call, type PathParams, type Route } from '../request/call.ts';
 import { notLeader } from '../request/leader-errors.ts';
-import { whenApplied } from '../request/reads.ts';
 import { bodyHashOf } from '../request/request-hash.ts';
 import { allowsForwarding } from '../wire/hop-headers.ts';
 import { hasBody, limited, readBody } from '../wire/request-body.ts';
@@ -139,15 +138,11 @@ export class RequestPipeline {
     const isTooLarge = bytes > (route.encodedBytesMax ?? route.bodyBytesMax);
     if (isTooLarge || !largeUploads.needsTurn(bytes)) return read();
     request.pause();
-    const start = (): undefined => {
+    largeUploads.enqueue(nameTransferGroup(call), bytes, call, () => {
       // This node may have lost its leadership during the wait.
       if (this.#canServe(call)) read();
       else this.#sendToLeader(call);
-    };
-    // A request stays in memory until its command is applied. If the store is slow, that outlasts its turn.
-    largeUploads.enqueue(nameTransferGroup(call), bytes, call, () =>
-      whenApplied(call, this.#node.group.status().committed, start),
-    );
+    });
   }
 
   #decode(call: Call, bytes: Buffer | ErrorReply): void {

@@ -31,11 +31,18 @@ interface Transfer {
 export class LargeTransfers {
   readonly #timers: Pick<NodeTimers, 'after'>;
   readonly #bytesMax: number;
+  readonly #afterFreed: (then: () => void) => void;
   readonly #waiting = new Set<Transfer>();
   readonly #running = new Set<Transfer>();
   readonly #runningBytes = new ByteTotals();
 
-  constructor(timers: Pick<NodeTimers, 'after'>, bytesMax: number) {
+  /** When a turn ends, the next one waits for `afterFreed`, because the node can hold a body longer than its request lasts. */
+  constructor(
+    timers: Pick<NodeTimers, 'after'>,
+    bytesMax: number,
+    afterFreed = (then: () => void): void => then(),
+  ) {
+    this.#afterFreed = afterFreed;
     this.#timers = timers;
     this.#bytesMax = bytesMax;
   }
@@ -90,7 +97,10 @@ export class LargeTransfers {
   #end(transfer: Transfer): void {
     transfer.cancelTimer();
     this.#waiting.delete(transfer);
-    if (this.#running.delete(transfer)) this.#runningBytes.add(transfer.group, -transfer.bytes);
-    this.#startNext();
+    if (!this.#running.has(transfer)) return this.#startNext();
+    this.#afterFreed(() => {
+      if (this.#running.delete(transfer)) this.#runningBytes.add(transfer.group, -transfer.bytes);
+      this.#startNext();
+    });
   }
 }
