@@ -51,7 +51,7 @@ describe('large results', () => {
     expect([
       await t.record(token, [{ ...RUN, result: larger }]),
       await t.send('POST', 'topics/orders/ack', { tokens: [token], result: larger }),
-    ]).toMatchObject([{ code: 'member-outdated' }, { code: 'member-outdated' }]);
+    ]).toMatchObject([{ code: 'member-outdated' }, { code: 'body-too-large' }]);
   });
 
   it('of many jobs are spread over several responses', async () => {
