@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
 import {
   JOB_RESULTS_BYTES_MAX,
@@ -6,6 +6,7 @@ import {
   RESULT_BYTES_MAX,
   TYPED_RESULT_BYTES_MAX,
 } from '../../src/limits.ts';
+import { Flows } from '../../src/state/jobs/flows.ts';
 import { type Script, describeRules } from '../support/script.ts';
 import { SUSPEND, call, step, withLeasedJob } from '../support/step-updates.ts';
 
@@ -61,6 +62,16 @@ describeRules('large results', (start) => {
       t.record('job', [step('b', '!{}')]).ok,
       t.run({ kind: 'settle', topic: 't', settle: [{ action: 'ack', token, result }] }).ok,
     ]).toEqual([isAccepted, isAccepted, isAccepted]);
+  });
+
+  it('are deleted without being read', async () => {
+    const t = await withLeasedJob(start)();
+    t.record('job', [step('a', LARGE)]);
+    t.reject('job');
+    using reads = jest.spyOn(Flows.prototype, 'result');
+    t.run({ kind: 'redrive', topic: 't', sequences: [1], fromStep: 'a' });
+    expect(reads.mock.results.filter(({ value }) => value !== undefined)).toHaveLength(0);
+    expect(t.flows.result(1, 1)).toBeUndefined();
   });
 
   it('of steps and children share a total until a redrive forgets them', async () => {
