@@ -271,3 +271,7 @@ export class Dispatcher<Body> {
     });
   }
 }
+
+/** Returns whether a job has failed before and cannot afford to fail for another job. */
+const isLastRetry = (record: JobRecord): boolean =>
+  record.failures > 0 && record.isLastAttempt() === true;
