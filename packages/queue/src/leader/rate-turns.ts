@@ -4,6 +4,8 @@
  *
  * The topics of one owner wait in a line. The first one keeps its turn until its next job fits, so that small jobs cannot
  * starve a large one. A line has one receive command in flight at a time, because only its result shows what is left.
+ *
+ * A worker that waits with a watch may be too busy to take its turn. Meanwhile, later topics use what that job leaves.
  */
 import type { BatchChoice, NextStart, QueueView, RateTurnsView } from '../views/queue-view.ts';
 import { DueTimers, type DueTimersOptions } from './due-timers.ts';
@@ -17,6 +19,12 @@ export const TURN_GRACE_MS = 500;
 
 /** The longest wait of a timer. A forward jump of log time is noticed after this time. */
 const RECHECK_MS = 1000;
+
+/** How long later topics wait for a worker to take its turn. A default burst makes up for a delay of this length. */
+const PASS_AFTER_MS = 100;
+
+/** How often a line whose turn waits for a worker checks whether the rates have room for a later topic too. */
+const PASS_CHECK_MS = 10;
 
 /** A topic's turn at a time when its job fits. */
 export interface Turn {
@@ -44,8 +52,12 @@ type Start = NextStart & Pick<Turn, 'choice'>;
 interface Place {
   readonly line: Line;
   /** The terms of the topic's latest request. */
-  terms: BatchTerms;
+  terms: BatchTerms & { readonly byKey?: boolean | undefined };
   cancelGrace: (() => void) | undefined;
+  /** The turn that waits for a receive request. */
+  offer: Turn | undefined;
+  /** Log time of the first offer of the current grace period. */
+  offeredAt?: number | undefined;
 }
 
 interface Line {
@@ -56,8 +68,6 @@ interface Line {
   proposing: string | undefined;
   /** Whether the first topic waits for its job to fit. */
   isBlocked: boolean;
-  /** The turn that waits for a receive request. */
-  offer: Turn | undefined;
 }
 
 export class RateTurns {
@@ -105,7 +115,7 @@ export class RateTurns {
     this.#marked.add(place.line);
     place.terms = terms ?? place.terms;
     // Renewed watches must not let a worker hold a turn that it does not take.
-    if (terms !== undefined && place.line.offer?.topic !== topic) endGrace(place);
+    if (terms !== undefined && place.offer === undefined) endGrace(place);
     this.noteLeft(topic);
   }
 
@@ -165,8 +175,8 @@ export class RateTurns {
 
   /** Returns how many jobs a topic may start in a turn that waits for a receive request. */
   countOffered(topic: string): number {
-    const { offer } = this.#places.get(topic)?.line ?? {};
-    return offer?.topic === topic ? Math.min(offer.count, offer.share) : 0;
+    const { offer } = this.#places.get(topic) ?? {};
+    return offer === undefined ? 0 : Math.min(offer.count, offer.share);
   }
 
   /** Works like `DueTimers.catchUp`. A turn is due now while other topics wait for its worker to take it. */
@@ -194,9 +204,8 @@ export class RateTurns {
       places: new Map<string, Place>(),
       proposing: undefined,
       isBlocked: false,
-      offer: undefined,
     };
-    const place = { line, terms, cancelGrace: undefined };
+    const place = { line, terms, cancelGrace: undefined, offer: undefined };
     this.#lines.set(owner, line);
     line.places.set(terms.topic, place);
     this.#places.set(terms.topic, place);
@@ -209,7 +218,6 @@ export class RateTurns {
     endGrace(place);
     this.#places.delete(topic);
     place.line.places.delete(topic);
-    if (place.line.offer?.topic === topic) place.line.offer = undefined;
     this.#marked.add(place.line);
   }
 
@@ -225,31 +233,47 @@ export class RateTurns {
   #serve(line: Line): void {
     const now = this.#options.group.logTime();
     line.isBlocked = false;
-    line.offer = undefined;
+    for (const place of line.places.values()) place.offer = undefined;
     this.#timers.cancel(line.owner);
     if (now === undefined) return;
+    let hasOffer = false;
     for (const [topic, place] of line.places) {
       const start = this.#findJob(place.terms, now);
-      if (start === undefined) this.#remove(topic);
-      else if (start.at <= now) return this.#grant(topic, place, start);
-      else {
+      if (start === undefined) {
+        this.#remove(topic);
+        continue;
+      }
+      if (start.at > now) {
         line.isBlocked = true;
         return this.#timers.set(line.owner, start.at, Math.min(start.at - now, RECHECK_MS));
       }
+      // Two jobs fit together if each of them fits twice. A batch by key can take the whole quota.
+      const leavesRoom = start.allowed > 1;
+      if (hasOffer && (!leavesRoom || place.terms.byKey === true)) break;
+      if (this.#grant(topic, place, start)) return;
+      hasOffer = true;
+      place.offeredAt ??= now;
+      if (!leavesRoom || now < place.offeredAt + PASS_AFTER_MS) break;
     }
+    if (line.places.size > 1) this.#timers.set(line.owner, now + PASS_CHECK_MS, PASS_CHECK_MS);
   }
 
-  #grant(topic: string, place: Place, { choice, count, allowed }: Start): void {
+  /** Returns whether a receive request has taken the turn. Otherwise, the turn is offered to the topic's watches. */
+  #grant(topic: string, place: Place, { choice, count, allowed }: Start): boolean {
     const { line } = place;
     const share = line.places.size === 1 ? Infinity : Math.ceil(allowed / line.places.size);
     const turn = { topic, choice, count, share };
     // The command can end before `propose` returns.
     line.proposing = topic;
     this.#proposing.set(topic, line);
-    if (this.#options.propose(turn)) return this.#remove(topic);
+    if (this.#options.propose(turn)) {
+      this.#remove(topic);
+      return true;
+    }
     this.noteEnded(topic);
-    line.offer = turn;
+    place.offer = turn;
     this.#startGrace(topic, place);
+    return false;
   }
 
   /** Works like `#findStart`, but postpones a topic whose jobs a purge may discard. */
@@ -270,4 +294,5 @@ export class RateTurns {
 function endGrace(place: Place): void {
   place.cancelGrace?.();
   place.cancelGrace = undefined;
+  place.offeredAt = undefined;
 }

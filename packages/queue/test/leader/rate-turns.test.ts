@@ -162,6 +162,25 @@ describe('the turns of topics that share rates', () => {
     expect(world.countIn('b')).toBe(1);
   });
 
+  it.each([
+    ['a unit', { rates: [{ ...CALLS, limit: 50, periodMs: 1000, burst: 5 }] }],
+    ['no unit', { rate: { limit: 50, periodMs: 1000, burst: 5 } }],
+  ])('go on while a busy worker leaves its turn open, under a rate with %s', async (_, rates) => {
+    const world = await RateWorld.start(rates);
+    world.publish('a', repeat(10, 1));
+    world.publish('b', repeat(900, 1));
+    world.work('b');
+    for (let polls = 0; polls < 10; polls += 1) {
+      world.leader.receives.watch([{ topic: 'a', max: 1 }], 1000, () => undefined);
+      world.pass(TURN_GRACE_MS - 100, 5);
+      // The worker has a free slot again, and the other topic has left room for its job.
+      const open = world.leader.receive({ topic: 'a', max: 1, waitMs: 0 });
+      world.pass(20, 5);
+      expect(bodiesOf(open)).toEqual(['1']);
+    }
+    expect(world.countIn('b')).toBeGreaterThan(170);
+  });
+
   it('alternate under a single rate without a unit', async () => {
     const world = await RateWorld.start({ rate: { limit: 6, periodMs: MINUTE_MS, burst: 1 } });
     for (const topic of ['a', 'b']) {
