@@ -66,8 +66,8 @@ interface Line {
   readonly places: Map<string, Place>;
   /** The topic whose receive command is in flight. */
   proposing: string | undefined;
-  /** Whether the first topic waits for its job to fit. */
-  isBlocked: boolean;
+  /** When the job that the line waits for will fit, or 0 if it waits for none. */
+  blockedUntil: number;
 }
 
 export class RateTurns {
@@ -167,10 +167,17 @@ export class RateTurns {
     return (this.#findStart(terms, now)?.at ?? Infinity) <= now;
   }
 
+  /** Returns whether a topic waits in a line that will move within `TURN_GRACE_MS`. */
+  isTurnNear(topic: string): boolean {
+    const { line } = this.#places.get(topic) ?? {};
+    const now = this.#options.group.logTime() ?? 0;
+    return line !== undefined && line.blockedUntil <= now + TURN_GRACE_MS;
+  }
+
   /** Returns whether a topic that shares rates with this one, or the topic itself, waits for its job to fit. */
   isBlocked(topic: string): boolean {
     const owner = this.#options.queue.findTurnOwner?.(topic);
-    return owner !== undefined && this.#lines.get(owner)?.isBlocked === true;
+    return owner !== undefined && (this.#lines.get(owner)?.blockedUntil ?? 0) > 0;
   }
 
   /** Returns how many jobs a topic may start in a turn that waits for a receive request. */
@@ -203,7 +210,7 @@ export class RateTurns {
       owner,
       places: new Map<string, Place>(),
       proposing: undefined,
-      isBlocked: false,
+      blockedUntil: 0,
     };
     const place = { line, terms, cancelGrace: undefined, offer: undefined };
     this.#lines.set(owner, line);
@@ -232,7 +239,7 @@ export class RateTurns {
   /** Gives the turn to the first topic that has a job. The topics before it leave the line. */
   #serve(line: Line): void {
     const now = this.#options.group.logTime();
-    line.isBlocked = false;
+    line.blockedUntil = 0;
     for (const place of line.places.values()) place.offer = undefined;
     this.#timers.cancel(line.owner);
     if (now === undefined) return;
@@ -244,7 +251,7 @@ export class RateTurns {
         continue;
       }
       if (start.at > now) {
-        line.isBlocked = true;
+        line.blockedUntil = start.at;
         return this.#timers.set(line.owner, start.at, Math.min(start.at - now, RECHECK_MS));
       }
       // Two jobs fit together if each of them fits twice. A batch by key can take the whole quota.

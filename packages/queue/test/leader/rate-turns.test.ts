@@ -181,6 +181,19 @@ describe('the turns of topics that share rates', () => {
     expect(world.countIn('b')).toBeGreaterThan(170);
   });
 
+  it('serve a worker with shared slots that asks between two turns of a backlog', async () => {
+    const world = await RateWorld.start({ rate: { limit: 10, periodMs: 1000, burst: 1 } });
+    world.publish('a', repeat(5, 1));
+    world.publish('b', repeat(100, 1));
+    world.work('b');
+    for (let polls = 0; polls < 5; polls += 1) {
+      world.pass(330, 10);
+      const open = world.leader.receive({ topic: 'a', max: 1, waitMs: 0, sharesSlots: true });
+      world.pass(TURN_GRACE_MS, 10);
+      expect(bodiesOf(open)).toEqual(['1']);
+    }
+  });
+
   it('alternate under a single rate without a unit', async () => {
     const world = await RateWorld.start({ rate: { limit: 6, periodMs: MINUTE_MS, burst: 1 } });
     for (const topic of ['a', 'b']) {
