@@ -9,6 +9,7 @@ import type { Settled } from '../../src/results/result.ts';
 import { charge, deadLetter, expire, mayCopyMessage, mustStop } from './budget.ts';
 import { complete } from './completing.ts';
 import { hasBegun } from './expiry.ts';
+import { ownStepOf } from './flow-steps.ts';
 import { pauseKey } from './key-pauses.ts';
 import { reviewInUse } from './key-review.ts';
 import {
@@ -32,6 +33,7 @@ import { delayedUntil } from './new-messages.ts';
 import { publishFollowUps } from './publishing.ts';
 import { limitsOf } from './rate-limits.ts';
 import { inheritSchedule } from './scheduled-jobs.ts';
+import { hasPaid } from './shared-rates.ts';
 import type { ReferenceState } from './state.ts';
 import type { ReferenceTopic } from './topic.ts';
 
@@ -253,6 +255,10 @@ function end(
       const isPaused =
         pausesTopic ??
         (pausesKey && key && delayMs > 0 && pauseKey(state, target.topic, key, at + delayMs));
+      const { resumed } = ownStepOf(state, held)?.flow.job ?? {};
+      const isTakenBack = resumed?.held === held && resumed.delivery === held.deliveries;
+      if (delayMs === 0 && target.topic.owner.settings.rates && isTakenBack && !hasPaid(held))
+        target.topic.freeResumes.add(held);
       requeue(state, target, retryStatus(state, target, isPaused ? 0 : delayMs));
       break;
     }

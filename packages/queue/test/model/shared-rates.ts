@@ -88,6 +88,12 @@ interface Paid {
 
 const payments = new WeakMap<ModelMessage, { delivery: number; units: Map<string, Paid> }>();
 
+/** Returns whether the current delivery has paid for units or has reported a cost. */
+export function hasPaid(held: ModelMessage): boolean {
+  const payment = payments.get(held);
+  return payment?.delivery === held.deliveries && payment.units.size > 0;
+}
+
 /** A job that is about to start. `batch` has the jobs of its batch by key that have paid for units so far. */
 export interface Start {
   readonly held: ModelMessage;

@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict';
 import { expect, it } from '@jest/globals';
 import type { Cost, TopicRate } from '@rrmq/queue/internal';
 import { COST_MAX, RATE_PERIOD_MS_MAX } from '../../src/limits.ts';
@@ -221,6 +222,22 @@ describeRules('a durable job under rates', (start) => {
     const t = await startJob();
     t.record('job', [wait], SUSPEND);
     expect(resume(t)).toMatchObject({ lease });
+  });
+
+  it.each([
+    ['is free once after its stopping worker has woken it', 0, ['job']],
+    ['pays again after its worker has taken it back and snoozed it', 1, []],
+  ])('%s', async (_, delayMs, delivered) => {
+    const t = await startJob();
+    t.record('job', [APPROVAL], SUSPEND);
+    const result = resume(t);
+    const token = 'lease' in result ? result.lease?.token : undefined;
+    assert(token !== undefined);
+    t.settle({ action: 'release', token, delayMs });
+    t.pass(1).advance();
+    expect(t.receive()).toEqual(delivered);
+    t.settle({ action: 'release', token: t.delivery('job').token });
+    expect(t.receive()).toEqual([]);
   });
 
   it('does not return to its worker during a pause', async () => {

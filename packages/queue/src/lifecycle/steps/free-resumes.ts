@@ -2,6 +2,7 @@
 import { has } from '@rrmq/contract/features';
 import type { FlowRow } from '../../state/jobs/flow-rows.ts';
 import { listWaits } from '../../state/jobs/open-steps.ts';
+import type { Lease } from '../../state/leases/lease-run.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { Topic } from '../../state/topics/topic.ts';
 
@@ -22,6 +23,18 @@ export function noteResume(
   if ((topic.delayed.find(sequence)?.history.deliveries ?? 0) === 0) return;
   if (hasRunnableFunction(state, flow, row) || listWaits(state.flows, flow, row).hasRetry) return;
   state.attempts.update(topic, sequence, { resumesFree: true });
+}
+
+/**
+ * Keeps a resume free if its worker has taken the job back only to release it, which is how a stopping worker wakes its
+ * suspended jobs. Call this before the job becomes ready.
+ */
+export function noteHandBack(state: QueueState, topic: Topic, { sequence, history }: Lease): void {
+  if (topic.findRateOwner().meters === undefined) return;
+  const { ownFlow, payment } = state.attempts.find(topic, sequence) ?? {};
+  if (ownFlow === undefined || payment?.delivery === history.deliveries) return;
+  if (state.flows.find(ownFlow)?.resumedDelivery === history.deliveries)
+    state.attempts.update(topic, sequence, { resumesFree: true });
 }
 
 /** A `calls` step with children to publish is runnable too, but continuing it retries nothing. */
