@@ -229,7 +229,7 @@ async function runLargestResults(subject: Subject): Promise<void> {
     }
     await first.stop();
     run.progress('Recorded the largest results');
-    await using _second = topic.consume(handle, options);
+    await using _ = topic.consume(handle, options);
     await Promise.all(
       receipts.map(async ({ id }) => {
         await topic.signal(id, 'approval');
