@@ -1,6 +1,10 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { describe, expect, it, jest } from '@jest/globals';
+import { Feed } from '../src/calls/watching/feed.ts';
 import { ReadPacer } from '../src/node/read-pacer.ts';
 import { EventStream } from '../src/wire/event-stream.ts';
+import { SendBudget } from '../src/wire/slow-clients/send-budget.ts';
 import { EventClient } from './support/event-client.ts';
 import { CALL, JOB, JobCalls, type Json } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';
@@ -42,6 +46,27 @@ describe('the watchers of a job', () => {
     await t.ok('POST', 'topics/orders/moves', { to: 'mails' });
     expect(await scoped.end()).toMatchObject({ code: 'forbidden' });
     expect([await all.next(), await all.next()]).toMatchObject([{}, { topic: 'mails' }]);
+  });
+
+  it('do not keep the job in memory', async () => {
+    await using t = await JobCalls.start();
+    await t.publish({});
+    const { machine } = t.node.group;
+    const { jobs } = machine;
+    const reads: WeakRef<object>[] = [];
+    // A spy would keep the results.
+    const find: typeof jobs.find = (...input) => {
+      const found = jobs.find(...input);
+      if (found !== undefined) reads.push(new WeakRef(found));
+      return found;
+    };
+    Object.defineProperty(machine, 'jobs', { value: { ...jobs, find } });
+    using watcher = await t.watch(JOB);
+    await t.get('topics/mails');
+    setFlagsFromString('--expose-gc');
+    (runInNewContext('gc') as () => void)();
+    expect(new Set(reads.map((read) => read.deref()))).toEqual(new Set([undefined]));
+    expect(watcher.isOver).toBe(false);
   });
 
   it('get at most 1 MiB of steps', async () => {
@@ -114,6 +139,24 @@ describe('a response that its client does not read', () => {
     expect(await waits.next()).toMatchObject({ index: 0, job: { result: 8 } });
   });
 
+  it('does not make the delayed streams read their events again until they fit', async () => {
+    await using t = await JobCalls.start(settings, { unsentBytesMax: 3 * body.length });
+    using slow = await stall(t);
+    using checks = jest.spyOn(SendBudget.prototype, 'admitsRead');
+    using sends = jest.spyOn(Feed.prototype, 'send');
+    using first = await t.waitForMany([WAIT]);
+    using second = await t.waitForMany([WAIT]);
+    for (const { response } of [first, second]) response.pause();
+    await until(() => sends.mock.calls.length === 2);
+    slow[Symbol.dispose]();
+    const budget = checks.mock.contexts[0] as SendBudget;
+    await until(() => budget.bytes === 0 || sends.mock.calls.length > 2);
+    jest.advanceTimersByTime(500);
+    await until(() => sends.mock.calls.length > 2);
+    await t.get('topics/mails');
+    expect(sends.mock.results.map(({ value }) => value)).toEqual([false, false, true]);
+  });
+
   it('holds back consumers once the whole budget is in use, without failing a message', async () => {
     await using t = await JobCalls.start(settings, { unsentBytesMax: body.length });
     using stream = await EventClient.open(t.node.port, '/v1/topics/mails/stream');
@@ -139,4 +182,33 @@ it('lets other work run between slow reads', async () => {
     });
   await until(() => order.length === 3);
   expect(order).toEqual(['first', 'other', 'second']);
+});
+
+it('serves the reads of other groups while a group rests after a slow read', async () => {
+  const [pacer, order] = [new ReadPacer(), [] as string[]];
+  for (const name of ['first', 'second'])
+    pacer.run(() => {
+      jest.advanceTimersByTime(50);
+      order.push(name);
+    }, 'large');
+  pacer.run(() => order.push('small'), 'small');
+  const startMs = performance.now();
+  await until(() => order.length === 3);
+  expect(order).toEqual(['first', 'small', 'second']);
+  expect(performance.now() - startMs).toBeGreaterThanOrEqual(100);
+});
+
+it('sends the outcomes of other topics while a topic rests after a slow outcome', async () => {
+  await using t = await JobCalls.start();
+  for (const result of [1, 2]) {
+    await t.publish({});
+    await t.complete(result);
+  }
+  using writes = jest.spyOn(Feed.prototype, 'send');
+  writes.mockImplementationOnce(function sendSlowly(this: Feed, source, event) {
+    jest.advanceTimersByTime(200);
+    return this.send(source, event);
+  });
+  using waits = await t.waitForMany([WAIT, { ...WAIT, id: '1-2' }, { topic: 'mails', id: '2-1' }]);
+  for (const index of [0, 2, 1]) expect(await waits.next()).toMatchObject({ index });
 });

@@ -6,6 +6,7 @@ import type { MaybeReply, Call } from './call.ts';
 import type { Input } from './handler-types.ts';
 import { notLeader } from './leader-errors.ts';
 import { confirm, retrySoon } from './proposals.ts';
+import { nameTrafficGroup } from './traffic-group.ts';
 
 const BEHIND = new ErrorReply(
   'index-not-reached',
@@ -59,7 +60,7 @@ export function whenFresh(
 
 /** Calls `read`, and calls it again if a snapshot is replacing the state. The request fails if that takes until `endsMs`. */
 export function readState(call: Call, endsMs: number, read: () => void): undefined {
-  return call.node.readPacer.run(() => readNow(call, endsMs, read));
+  return call.node.readPacer.run(() => readNow(call, endsMs, read), nameTrafficGroup(call));
 }
 
 function readNow(call: Call, endsMs: number, read: () => void): void {

@@ -11,6 +11,7 @@ import { ErrorReply } from '../replies/reply.ts';
 import { Call, type PathParams, type Route } from '../request/call.ts';
 import { notLeader } from '../request/leader-errors.ts';
 import { bodyHashOf } from '../request/request-hash.ts';
+import { nameTrafficGroup } from '../request/traffic-group.ts';
 import { allowsForwarding } from '../wire/hop-headers.ts';
 import { hasBody, limited, readBody } from '../wire/request-body.ts';
 
@@ -138,7 +139,7 @@ export class RequestPipeline {
     const isTooLarge = bytes > (route.encodedBytesMax ?? route.bodyBytesMax);
     if (isTooLarge || !largeUploads.needsTurn(bytes)) return read();
     request.pause();
-    largeUploads.enqueue(nameTransferGroup(call), bytes, call, () => {
+    largeUploads.enqueue(nameTrafficGroup(call), bytes, call, () => {
       // This node may have lost its leadership during the wait.
       if (this.#canServe(call)) read();
       else this.#sendToLeader(call);
@@ -164,9 +165,6 @@ export class RequestPipeline {
   }
 }
 
-const nameTransferGroup = ({ route, params }: Call): string =>
-  `${route.name} ${params.topic ?? ''}`;
-
 function handle(call: Call, content?: Content | ErrorReply): void {
   if (content instanceof ErrorReply) return call.respond(content);
   call.content = content;
@@ -175,7 +173,7 @@ function handle(call: Call, content?: Content | ErrorReply): void {
   const { largePops, deliveryRoom } = call.node;
   const bytes = deliveryRoom.estimate(call.params.topic ?? '', 1);
   if (largePops.needsTurn(bytes))
-    largePops.enqueue(nameTransferGroup(call), bytes, call, () => runHandler(call));
+    largePops.enqueue(nameTrafficGroup(call), bytes, call, () => runHandler(call));
   else runHandler(call);
 }
 

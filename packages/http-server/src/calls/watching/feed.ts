@@ -27,6 +27,8 @@ const CUT_OFF = new ErrorReply(
 
 /** A job, a flow or an output that a stream reports on. */
 export interface Source {
+  /** The group in the `ReadPacer` that rests after a slow report. */
+  readonly group?: string | undefined;
   /** Reads the current state, and sends an event if there is one. */
   report(): void;
 }
@@ -37,8 +39,10 @@ export class Feed implements Wait {
   readonly #call: Call;
   readonly #events: EventStream;
   readonly #due = new Set<Source>();
-  /** The sources whose events did not fit into the node's send budget. */
-  readonly #blocked = new Set<Source>();
+  /** The sources whose events did not fit into the node's send budget, with those events, which watchers may share. */
+  readonly #blocked = new Map<Source, WeakRef<Buffer>>();
+  /** The sources that are due once their group has rested. */
+  readonly #resting = new Set<Source>();
   readonly #check: NodeJS.Timeout;
   #leaderlessMs = 0;
   #isOver = false;
@@ -67,10 +71,8 @@ export class Feed implements Wait {
 
   /** Asks a source to report as soon as the client can take more data. */
   request(source: Source): void {
-    if (this.#isOver) return;
     this.#blocked.delete(source);
-    this.#due.add(source);
-    this.#resume();
+    this.#retry(source);
   }
 
   wake(): void {
@@ -79,7 +81,7 @@ export class Feed implements Wait {
       for (const source of this.#due) {
         if (this.#events.backlogBytes >= LARGE_RESPONSE_BYTES_MIN) return;
         this.#due.delete(source);
-        source.report();
+        if (!this.#isStillBlocked(source)) this.#report(source);
         if (performance.now() >= untilMs) break;
       }
       this.#resume();
@@ -93,7 +95,7 @@ export class Feed implements Wait {
   send(source: Source, event: Buffer): boolean {
     const fits = this.#call.node.sendBudget.admitsRead(event);
     if (fits) this.#events.write(event, this.#resume);
-    else this.#blocked.add(source);
+    else this.#blocked.set(source, new WeakRef(event));
     return fits;
   }
 
@@ -103,6 +105,29 @@ export class Feed implements Wait {
     this.#release();
     if (why === undefined) this.#events.send('done', JSON.stringify(data));
     this.#events.end(why);
+  }
+
+  #report(source: Source): void {
+    const { readPacer } = this.#call.node;
+    const { group } = source;
+    if (this.#resting.has(source)) return;
+    if (group !== undefined && readPacer.isResting(group)) {
+      this.#resting.add(source);
+      return readPacer.run(() => {
+        this.#resting.delete(source);
+        this.#retry(source);
+      }, group);
+    }
+    this.#blocked.delete(source);
+    const startMs = performance.now();
+    source.report();
+    readPacer.noteRead(group, performance.now() - startMs);
+  }
+
+  #retry(source: Source): void {
+    if (this.#isOver) return;
+    this.#due.add(source);
+    this.#resume();
   }
 
   readonly #resume = (): void => {
@@ -115,7 +140,16 @@ export class Feed implements Wait {
     if (hasLeader || this.#leaderlessMs < LEADERLESS_MS_MAX) this.#events.keepAlive();
     else this.end(CUT_OFF);
     this.#leaderlessMs = hasLeader ? 0 : this.#leaderlessMs + checkMs;
-    if (sendBudget.admitsLargeReads) for (const source of this.#blocked) this.request(source);
+    if (sendBudget.admitsLargeReads) for (const source of this.#blocked.keys()) this.#retry(source);
+  }
+
+  /** Another stream may have taken the room since the check. The source would then read a large result in vain. */
+  #isStillBlocked(source: Source): boolean {
+    const blocked = this.#blocked.get(source);
+    const { sendBudget } = this.#call.node;
+    if (blocked === undefined || sendBudget.admitsLargeReads) return false;
+    const event = blocked.deref();
+    return event === undefined || !sendBudget.admitsRead(event);
   }
 
   #release(): void {

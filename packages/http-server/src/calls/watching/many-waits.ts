@@ -60,6 +60,7 @@ interface WaitingRequest {
 
 class OutcomeWait implements Wait, Source {
   readonly seesChanges = false;
+  readonly group: string | undefined;
   readonly #request: WaitingRequest;
   readonly #index: number;
   readonly #cost: number;
@@ -68,6 +69,7 @@ class OutcomeWait implements Wait, Source {
 
   constructor(request: WaitingRequest, index: number, reference: Reference) {
     const [{ call }, { topic, id }] = [request, reference];
+    this.group = topic;
     this.#request = request;
     this.#index = index;
     this.#cost = costOf(reference);
