@@ -1,10 +1,15 @@
 import asyncio
+import threading
 from contextlib import suppress
+from typing import Any
 
 import pytest
-from cluster import TIMEOUT
+from cluster import TIMEOUT, Cluster, until
 
 import rrmq
+from rrmq._consuming.consumer_leases import ConsumerLeases
+from rrmq._consuming.settler import Settler
+from rrmq._handlers.settlements import Settlement
 from rrmq._messages.result_writer import encode_result
 from rrmq.testing import run_handler
 
@@ -66,3 +71,32 @@ def test_a_result_that_does_not_fit_beside_the_follow_ups_is_dropped(
     with pytest.raises(rrmq.RrmqError, match="result was not stored"):
         topic.publish_and_wait(1, timeout=TIMEOUT)
     assert attempts == [1]
+
+
+def test_a_worker_stops_receiving_while_its_unsent_results_are_too_large(
+    cluster: Cluster, topic: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("rrmq._consuming.consumer_leases.LARGE_RESULTS_BYTES_MAX", 3 * 2**19)
+    may_send, send, conclude = threading.Event(), Settler._send, ConsumerLeases.conclude
+    states: list[tuple[ConsumerLeases, bool]] = []
+
+    async def send_later(self: Settler, batch: list[Settlement]) -> None:
+        await asyncio.to_thread(may_send.wait, TIMEOUT)
+        await send(self, batch)
+
+    def note_state(self: ConsumerLeases, settlement: Settlement, **options: Any) -> None:
+        conclude(self, settlement, **options)
+        states.append((self, self.is_full))
+
+    monkeypatch.setattr(Settler, "_send", send_later)
+    monkeypatch.setattr(ConsumerLeases, "conclude", note_state)
+    topic.start(lambda job: MEBIBYTE)
+    topic.publish(1)
+    until(lambda: len(states) == 1)
+    last = topic.publish(2)
+    until(lambda: len(states) == 2)
+    may_send.set()
+    assert [is_full for _, is_full in states] == [False, True]
+    cluster.wait_for_state(topic.name, last.id, "completed")
+    until(lambda: states[0][0]._large_bytes == 0)
+    assert {topic.publish_and_wait(3, timeout=TIMEOUT)} == {MEBIBYTE}
