@@ -57,7 +57,7 @@ describe('the watchers of a job', () => {
     // A spy would keep the results.
     const find: typeof jobs.find = (...input) => {
       const found = jobs.find(...input);
-      if (found !== undefined) reads.push(new WeakRef(found));
+      if (found !== undefined) reads.push(new WeakRef(found.peeked));
       return found;
     };
     Object.defineProperty(machine, 'jobs', { value: { ...jobs, find } });
