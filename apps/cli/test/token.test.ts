@@ -43,6 +43,35 @@ describe('rrmq token', () => {
     expect(peeked.err).toContain('[forbidden]');
   });
 
+  it('creates a token that controls single jobs and schedules, but not their topic', async () => {
+    const create = ['token', 'create', 'web', 'control:reports', 'publish:reports'];
+    const env = { RRMQ_TOKEN: (await real.run(create)).out.trim() };
+    const run = (line: string) => real.run(line.split(' '), { env });
+    await real.run(['topic', 'create', 'reports']);
+    const id = (await run('publish reports may --delay 1h')).out.trim();
+    for (const line of [
+      `jobs run-now reports ${id}`,
+      `jobs reject reports ${id} --yes`,
+      `dead redrive reports ${id}`,
+      `cancel reports ${id}`,
+      'schedule set monthly reports may --every 1h',
+      'schedule pause monthly',
+      'schedule delete monthly --yes',
+    ]) {
+      const { code, err } = await run(line);
+      expect({ line, code, err }).toEqual({ line, code: 0, err: expect.any(String) });
+    }
+    for (const line of [
+      'dead redrive reports',
+      'topic purge reports --yes',
+      'topic delete reports --yes',
+    ])
+      expect([line, (await run(line)).err]).toEqual([
+        line,
+        expect.stringContaining('"manage:reports"'),
+      ]);
+  });
+
   it('uses the admin token for every request if there is no other token', async () => {
     const token = (await real.run(['token', 'create', 'narrow', 'publish:x'])).out.trim();
     const ran = await real.run(['topic', 'create', 'y'], { env: { RRMQ_ADMIN_TOKEN: token } });

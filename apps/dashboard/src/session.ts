@@ -81,5 +81,6 @@ export function may(kind: ScopeKind, topic?: string): boolean {
     return pattern.endsWith('*') ? topic.startsWith(pattern.slice(0, -1)) : topic === pattern;
   };
   if (kind === 'read' && may('receive', topic)) return true;
+  if (kind === 'control' && may('manage', topic)) return true;
   return isAdmin() || session.value.caller?.scopes.some(allows) === true;
 }

@@ -55,6 +55,7 @@ const calls = (topic: string): [scope: string, method: string, path: string, bod
   ['receive', 'POST', `/v1/topics/${topic}/ack`, { tokens: ['A'.repeat(38)] }],
   ['read', 'GET', `/v1/topics/${topic}/messages`],
   ['receive', 'GET', `/message/${topic}`],
+  ['control', 'DELETE', `/v1/topics/${topic}/messages/9-9`],
   ['manage', 'PATCH', `/v1/topics/${topic}`, { maxFailures: 3 }],
   ['manage', 'POST', `/v1/topics/${topic}/purge`, {}],
   ['manage', 'PUT', '/topic', { topic }],
@@ -86,7 +87,7 @@ describe('a client token', () => {
     expect(log).not.toContain(secret);
   });
 
-  it.each(['publish', 'read', 'receive', 'manage'])(
+  it.each(['publish', 'read', 'receive', 'control', 'manage'])(
     'with the %s scope can perform that action on its topics and read them, but nothing else',
     async (scope) => {
       await using node = await startWithTopics();
@@ -94,7 +95,10 @@ describe('a client token', () => {
       for (const [needed, method, path, body] of calls('orders.eu')) {
         const answer = await node.call(method, path, body, headers);
         const isAllowed =
-          needed === scope || needed === 'any' || (needed === 'read' && scope === 'receive');
+          needed === scope ||
+          needed === 'any' ||
+          (needed === 'read' && scope === 'receive') ||
+          (needed === 'control' && scope === 'manage');
         const isForbidden = answer.status === 403 && codeOf(answer) === 'forbidden';
         expect([path, isForbidden]).toEqual([path, !isAllowed]);
       }

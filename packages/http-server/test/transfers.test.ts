@@ -34,7 +34,11 @@ async function expectNeeds(
     scopeKinds.map((kind) => `${kind}:${topic}`),
   );
   for (const missing of needed) {
-    const sufficient = new Set([missing, missing.replace(/^read:/, 'receive:')]);
+    const sufficient = new Set([
+      missing,
+      missing.replace(/^read:/, 'receive:'),
+      missing.replace(/^control:/, 'manage:'),
+    ]);
     const head = await bearerOf(
       node,
       ...[...new Set([...all, ...needed])].filter((each) => !sufficient.has(each)),
@@ -50,24 +54,27 @@ async function expectNeeds(
   const allowed = { ...(await bearerOf(node, ...needed)), ...conditions };
   const answer = await node.call(method, path, body, allowed);
   expect([answer.text, answer.status < 300]).toEqual([answer.text, true]);
-  const onlyManages = needed.every((scope) => scope.startsWith('manage:'));
-  expect(onlyManages && answer.text.includes(SECRET)).toBe(false);
+  const onlyChanges = needed.every((scope) => /^(?:control|manage):/.test(scope));
+  expect(onlyChanges && answer.text.includes(SECRET)).toBe(false);
 }
 
 const MANAGE = ['manage:orders'];
+const CONTROL = ['control:orders'];
 const READ = ['read:orders'];
 const RECEIVE = ['receive:orders'];
-const WRITE = [...MANAGE, 'publish:orders'];
+const WRITE = [...CONTROL, 'publish:orders'];
 const CARRY = [...MANAGE, ...RECEIVE, 'publish:mails'];
+const CARRY_BY_ID = [...CONTROL, ...RECEIVE, 'publish:mails'];
 const bulk = (body: object): Request => ['POST', `${ORDERS}/bulk`, body];
 const deadLetterTo = { topic: to };
 
 describe('a token reads only what it may receive and writes only where it may publish', () => {
   it.each<[Request, string[]]>([
     [['POST', `${ORDERS}/dead/redrive`, { to }], CARRY],
-    [['POST', `${ORDERS}/dead/redrive`, { to, ids: ['1-2'] }], CARRY],
+    [['POST', `${ORDERS}/dead/redrive`, { to, ids: ['1-2'] }], CARRY_BY_ID],
     [['POST', `${ORDERS}/dead/redrive?dryRun=true`, { to }], CARRY],
-    [['POST', `${ORDERS}/messages/1-1/replay`, { to }], CARRY],
+    [['POST', `${ORDERS}/messages/1-1/replay`, { to }], CARRY_BY_ID],
+    [bulk({ action: 'redrive', state: 'dead', to, ids: ['1-2'] }), CARRY_BY_ID],
     [bulk({ action: 'redrive', state: 'dead', to }), CARRY],
     [bulk({ action: 'replay', state: 'completed', to }), CARRY],
     [['POST', `${ORDERS}/moves`, { to }], CARRY],
@@ -101,7 +108,7 @@ describe('a token reads only what it may receive and writes only where it may pu
     [['PUT', SCHEDULE, tick], WRITE],
     [
       ['PUT', SCHEDULE, { ...tick, topic: to }, { 'If-Match': '*' }],
-      [...MANAGE, 'manage:mails', 'publish:mails'],
+      [...CONTROL, 'control:mails', 'publish:mails'],
     ],
     [['POST', `${SCHEDULE}/run`], WRITE],
     [['POST', '/v1/flows', { messages: [{ name: 'a', topic: to, body: 1 }] }], ['publish:mails']],
@@ -114,6 +121,9 @@ describe('a token reads only what it may receive and writes only where it may pu
       [...RECEIVE, 'publish:mails'],
     ],
     [bulk({ action: 'delete', state: 'all', search: SECRET }), [...MANAGE, ...READ]],
+    [bulk({ action: 'delete', state: 'all', search: SECRET, ids: ['1-2'] }), [...CONTROL, ...READ]],
+    [bulk({ action: 'accept', state: 'all', ids: ['1-2'] }), [...CONTROL, ...READ]],
+    [['POST', `${ORDERS}/messages/1-3/signals`, { name: 'rrmq:run-now:1' }], WRITE],
     [['GET', `${ORDERS}/messages?search=${SECRET}`], READ],
     [['GET', `${ORDERS}/messages/1-1?waitMs=1000`], READ],
     [['GET', `${ORDERS}/messages/1-1/output`], READ],
@@ -124,15 +134,20 @@ describe('a token reads only what it may receive and writes only where it may pu
     [['GET', `${ORDERS}/dead/reasons`], READ],
     // In these requests, no content leaves or enters the topic.
     [['POST', `${ORDERS}/dead/redrive`, {}], MANAGE],
-    [['POST', `${ORDERS}/dead/redrive`, { to: 'orders' }], WRITE],
-    [['POST', `${ORDERS}/messages/1-1/replay`, {}], MANAGE],
+    [
+      ['POST', `${ORDERS}/dead/redrive`, { to: 'orders' }],
+      [...MANAGE, 'publish:orders'],
+    ],
+    [['POST', `${ORDERS}/dead/redrive`, { ids: ['1-2'] }], CONTROL],
+    [bulk({ action: 'redrive', state: 'dead', ids: ['1-2'] }), CONTROL],
+    [['POST', `${ORDERS}/messages/1-1/replay`, {}], CONTROL],
     [bulk({ action: 'redrive', state: 'dead' }), MANAGE],
     [bulk({ action: 'delete', state: 'all', search: 'k', in: 'key' }), MANAGE],
-    [['PATCH', `${ORDERS}/messages/1-3`, { priority: 1, delayMs: 5, ttlMs: 1000 }], MANAGE],
-    [['DELETE', `${ORDERS}/messages/1-3`], MANAGE],
-    [['POST', `${SCHEDULE}/pause`], MANAGE],
-    [['POST', `${SCHEDULE}/resume`], MANAGE],
-    [['DELETE', SCHEDULE], MANAGE],
+    [['PATCH', `${ORDERS}/messages/1-3`, { priority: 1, delayMs: 5, ttlMs: 1000 }], CONTROL],
+    [['DELETE', `${ORDERS}/messages/1-3`], CONTROL],
+    [['POST', `${SCHEDULE}/pause`], CONTROL],
+    [['POST', `${SCHEDULE}/resume`], CONTROL],
+    [['DELETE', SCHEDULE], CONTROL],
   ])('%j needs exactly %j', async (request, needed) => {
     await using t = await start();
     await expectNeeds(t, needed, request);
@@ -215,10 +230,10 @@ describe('a token reads only what it may receive and writes only where it may pu
     await using t = await start();
     const ask = async (method: string, path: string, scopes: string[]) =>
       json((await t.node.call(method, path, undefined, await bearerOf(t.node, ...scopes))).text);
-    expect((await ask('GET', SCHEDULE, MANAGE))['detail']).toContain('"receive:orders"');
-    const paused = scheduleSchema.parse(await ask('POST', `${SCHEDULE}/pause`, MANAGE));
+    expect((await ask('GET', SCHEDULE, CONTROL))['detail']).toContain('"receive:orders"');
+    const paused = scheduleSchema.parse(await ask('POST', `${SCHEDULE}/pause`, CONTROL));
     expect(paused).toMatchObject({ paused: true, message: { hidden: true } });
-    for (const scopes of [WRITE, [...MANAGE, ...READ]])
+    for (const scopes of [WRITE, [...CONTROL, ...READ], [...MANAGE, ...READ]])
       expect(await ask('GET', SCHEDULE, scopes)).toMatchObject({ message: { body: SECRET } });
   });
 
@@ -271,7 +286,7 @@ describe('a flow whose step was moved to another topic', () => {
     expect(await listed(both)).toHaveLength(1);
     for (const path of [FLOW, `${FLOW}/steps/check`, `${ORDERS}/messages/1-2/dependencies`])
       await expectNeeds(t, both, ['GET', path]);
-    await expectNeeds(t, [...MANAGE, 'manage:review'], ['DELETE', FLOW]);
+    await expectNeeds(t, [...CONTROL, 'control:review'], ['DELETE', FLOW]);
   });
 
   it('is listed in short pages, so that checking the steps takes bounded time', async () => {

@@ -24,6 +24,7 @@ const EXCEPTIONS: Readonly<Partial<Record<Feature, string>>> = {
   cancelPreviews: 'It adds a dry run, which is not logged.',
   keysPerClient: 'It changes how the HTTP server derives an idempotency key.',
   readScope: 'Only the HTTP server interprets the scopes of a token.',
+  controlScope: 'Only the HTTP server interprets the scopes of a token.',
 };
 
 const UNREACHED_VERSION = 10_000;

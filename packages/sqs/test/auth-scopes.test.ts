@@ -68,7 +68,7 @@ describe('token scopes', () => {
     ],
   ])('%s with %j needs each of %j', async (action, input, needed) => {
     const all = ['a', 'b', 'c', 'new', 'dead', 'doomed', 'source', 'hidden'].flatMap((name) =>
-      ['publish', 'read', 'receive', 'manage'].map((kind) => `${kind}:${name}`),
+      ['publish', 'read', 'receive', 'control', 'manage'].map((kind) => `${kind}:${name}`),
     );
     for (const missing of needed) {
       const scopes = [...new Set([...all, ...needed])].filter((each) => each !== missing);
@@ -117,7 +117,7 @@ describe('token scopes in SNS', () => {
   /** Checks that an action needs each of the scopes, and returns the response that all of them get. */
   async function needs(needed: string[], action: string, fields: Texts = {}): Promise<string> {
     const all = ['a', 'events', 'sns:events'].flatMap((name) =>
-      ['publish', 'read', 'receive', 'manage'].map((kind) => `${kind}:${name}`),
+      ['publish', 'read', 'receive', 'control', 'manage'].map((kind) => `${kind}:${name}`),
     );
     for (const missing of needed) {
       const { status, code } = await callSns(

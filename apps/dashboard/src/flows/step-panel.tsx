@@ -84,7 +84,7 @@ export function StepPanel(props: Props) {
           This step resumes automatically if its dependencies are redriven and complete.
         </p>
       )}
-      {state === 'dead' && !mustWait && may('manage', topic) && (
+      {state === 'dead' && !mustWait && may('control', topic) && (
         <div class="actions">
           <RedriveButton label="Redrive step" steps={[step]} />
         </div>

@@ -35,7 +35,8 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
     reject: possible.some((state) => state !== 'dead' && state !== 'completed'),
     delete: true,
   };
-  const actions = may('manage', topic) ? (Object.keys(ACTIONS) as Action[]) : [];
+  const scope = chosen.ids === undefined ? 'manage' : 'control';
+  const actions = may(scope, topic) ? (Object.keys(ACTIONS) as Action[]) : [];
   // Copy the selection when the dialog opens. The action may empty the message list, and the dialog must stay open when
   // that happens.
   const [open, setOpen] = useState<

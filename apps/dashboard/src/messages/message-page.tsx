@@ -147,7 +147,7 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
   return (
     <PageActions>
       {parkedFrom !== undefined && !isGone && <RedriveParked {...props} source={parkedFrom} />}
-      {may('manage', name) && !isGone && <ChangeActions topic={name} message={message} />}
+      {may('control', name) && !isGone && <ChangeActions topic={name} message={message} />}
       {may('publish', name) && !isGone && (
         <DialogButton
           label="Republish"
@@ -168,7 +168,7 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
           onDone={onDone}
         />
       )}
-      {flowId !== undefined && isLive && may('manage', name) && (
+      {flowId !== undefined && isLive && may('control', name) && (
         <DialogButton
           label="Cancel job"
           dialog={(onClose) => <CancelJobDialog flowId={flowId} onClose={onClose} />}

@@ -120,7 +120,7 @@ export function OriginalFields(props: Original & { readonly replacement: Replace
           step again.
         </p>
       )}
-      {may('manage', props.topic) && (
+      {may('control', props.topic) && (
         <label class="check">
           <input
             type="checkbox"

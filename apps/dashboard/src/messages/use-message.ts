@@ -113,7 +113,7 @@ async function fetchParkedFrom(
 ) {
   if (state !== 'ready' || origin === undefined || origin.copy || origin.topic === topic.name)
     return undefined;
-  if (!may('manage', origin.topic)) return undefined;
+  if (!may('control', origin.topic)) return undefined;
   const source = await read<'getTopic'>(topicPath(origin.topic), { signal });
   const holders = await fetchDeadLetterTopics(source, signal);
   return holders.includes(topic.name) ? source.name : undefined;

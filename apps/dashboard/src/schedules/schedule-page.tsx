@@ -92,7 +92,7 @@ function Actions(schedule: Schedule) {
 
 type Managed = Pick<Schedule, 'name' | 'paused' | 'pausedByRestore' | 'etag'>;
 
-/** Renders the buttons that need only the `manage` scope. */
+/** Renders the buttons that need only the `control` scope. */
 export function ManageButtons(schedule: Managed) {
   const { name, paused, pausedByRestore } = schedule;
   const setPaused = (pauses: boolean) => async () => {

@@ -25,11 +25,11 @@ export const fetchSchedule = (
 
 /** Returns whether the user may create, edit and run schedules for `topic`, or for any topic if `topic` is omitted. */
 export const maySchedule = (topic?: string): boolean =>
-  may('manage', topic) && may('publish', topic);
+  may('control', topic) && may('publish', topic);
 
 /** Returns whether the user may open the schedules of `topic`, which show their messages. */
 export const mayOpenSchedule = (topic: string): boolean =>
-  maySchedule(topic) || (may('manage', topic) && may('read', topic));
+  maySchedule(topic) || (may('control', topic) && may('read', topic));
 
 export function Timing({
   cron,

@@ -119,7 +119,7 @@ function Row(schedule: SchedulePage['schedules'][number]) {
         {mayOpenSchedule(topic) ? <a href={scheduleHref(name)}>{title}</a> : title}
         {paused && <span class="pill warn">paused</span>}
         {failing && <span class="pill bad">failing</span>}
-        {may('manage', topic) && !mayOpenSchedule(topic) && (
+        {may('control', topic) && !mayOpenSchedule(topic) && (
           <div class="actions">
             <ManageButtons {...schedule} />
           </div>

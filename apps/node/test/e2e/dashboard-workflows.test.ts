@@ -341,6 +341,28 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.sees('Deleted topic “hub”');
   });
 
+  it('offers a token with the control scope the actions for one job, but none for the topic', async () => {
+    await v1(url, 'PUT', 'topics/controlled', {});
+    const id = await publish('controlled', { body: 1 });
+    const created = await fetch(`${url}/v1/tokens`, {
+      method: 'POST',
+      headers: { authorization: `Bearer ${ADMIN}`, 'content-type': 'application/json' },
+      body: JSON.stringify({ name: 'support', scopes: ['control:controlled', 'read:controlled'] }),
+    });
+    const { token } = (await created.json()) as { token: string };
+    await using tab = await open('topics/controlled', token);
+    await tab.sees(id);
+    const offers = tab.page.getByRole('button', { name: /^(Purge|Delete|Reject|Pause|Settings)/ });
+    expect(await offers.allTextContents()).toEqual([]);
+    await tab.follow(id);
+    await tab.press('Reject');
+    await tab.confirm('Reject');
+    await tab.press('Redrive');
+    await tab.confirm('Redrive');
+    await tab.sees('Redrove 1 job.');
+    expect(tab.errors).toEqual([]);
+  });
+
   it('offers only what the scopes on each topic allow', async () => {
     await Promise.all(['own', 'read'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
     await v1(url, 'PUT', 'topics/read/subscriptions/own', {});

@@ -123,41 +123,62 @@ describe('the Express guide', () => {
     };
   }
 
-  it('starts during an outage, sends its token, accepts a job before a worker runs, reports its status, and stops on SIGTERM', async () => {
-    await using cluster = await TestCluster.plan(1, STEADY_LEADER);
-    const adminToken = 't'.repeat(32);
-    cluster.env = { RRMQ_ADMIN_TOKEN: adminToken, RRMQ_REQUIRE_TOKENS: 'true' };
-    await cluster.startAll();
-    const scopes = ['publish:reports', 'receive:reports', 'manage:reports'];
-    const created = await rrmq(cluster.urls, ['token', 'create', 'app', ...scopes], cluster.env);
-    const { folder } = cluster;
-    install(folder);
-    const guide = read('docs/guides/express-and-nextjs.md');
-    for (const [, name = '', code = ''] of guide.matchAll(/`([\w.]+)`:\n\n```js\n(.*?)^```$/gms))
-      writeFileSync(folder.file(name), code);
-    const [port] = await freePorts(1);
-    const env = { RRMQ_URL: cluster.url(0), RRMQ_TOKEN: created.stdout.trim(), PORT: String(port) };
-    const url = `http://127.0.0.1:${port}/reports`;
+  it.each([
+    ['creates the topic', ['publish', 'read', 'manage']],
+    ['finds the topic', ['publish', 'read']],
+  ])(
+    'starts during an outage, sends its token, %s, accepts a job before a worker runs, reports its status, and stops on SIGTERM',
+    async (_, kinds) => {
+      await using cluster = await TestCluster.plan(1, STEADY_LEADER);
+      const adminToken = 't'.repeat(32);
+      cluster.env = { RRMQ_ADMIN_TOKEN: adminToken, RRMQ_REQUIRE_TOKENS: 'true' };
+      await cluster.startAll();
+      const run = (...args: string[]) => rrmq(cluster.urls, args, cluster.env);
+      const created = await run(
+        'token',
+        'create',
+        'web',
+        ...kinds.map((kind) => `${kind}:reports`),
+      );
+      const receiver = await run('token', 'create', 'worker', 'receive:reports');
+      if (!kinds.includes('manage')) await run('topic', 'create', 'reports', '--retention', '1d');
+      const { folder } = cluster;
+      install(folder);
+      const guide = read('docs/guides/express-and-nextjs.md');
+      for (const [, name = '', code = ''] of guide.matchAll(/`([\w.]+)`:\n\n```js\n(.*?)^```$/gms))
+        writeFileSync(folder.file(name), code);
+      const [port] = await freePorts(1);
+      const env = {
+        RRMQ_URL: cluster.url(0),
+        RRMQ_TOKEN: created.stdout.trim(),
+        PORT: String(port),
+      };
+      const url = `http://127.0.0.1:${port}/reports`;
 
-    cluster.node(0).signal('SIGSTOP');
-    await using server = start('server.mjs', folder.path, env);
-    await until('the server', () => fetch(url).catch(() => undefined)).finally(() =>
-      cluster.node(0).signal('SIGCONT'),
-    );
-    expect((await fetch(`${url}/none`)).status).toBe(404);
-    const accepted = await fetch(url, {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json' },
-      body: '{"month":"may"}',
-    });
-    expect(accepted.status).toBe(202);
-    const { id } = (await accepted.json()) as { id: string };
-    const getStatus = async () => (await (await fetch(`${url}/${id}`)).json()) as { state: string };
-    expect(await getStatus()).toEqual({ state: 'ready' });
+      cluster.node(0).signal('SIGSTOP');
+      await using server = start('server.mjs', folder.path, env);
+      await until('the server', () => fetch(url).catch(() => undefined)).finally(() =>
+        cluster.node(0).signal('SIGCONT'),
+      );
+      expect((await fetch(`${url}/none`)).status).toBe(404);
+      const accepted = await fetch(url, {
+        method: 'POST',
+        headers: { 'Content-Type': 'application/json' },
+        body: '{"month":"may"}',
+      });
+      expect(accepted.status).toBe(202);
+      const { id } = (await accepted.json()) as { id: string };
+      const getStatus = async () =>
+        (await (await fetch(`${url}/${id}`)).json()) as { state: string };
+      expect(await getStatus()).toEqual({ state: 'ready' });
 
-    await using worker = start('worker.mjs', folder.path, env);
-    await until('the job', async () => (await getStatus()).state === 'completed');
-    expect(await getStatus()).toMatchObject({ result: { file: 'report-may.pdf' } });
-    expect([await server.stop(), await worker.stop()]).toEqual([0, 0]);
-  });
+      await using worker = start('worker.mjs', folder.path, {
+        ...env,
+        RRMQ_TOKEN: receiver.stdout.trim(),
+      });
+      await until('the job', async () => (await getStatus()).state === 'completed');
+      expect(await getStatus()).toMatchObject({ result: { file: 'report-may.pdf' } });
+      expect([await server.stop(), await worker.stop()]).toEqual([0, 0]);
+    },
+  );
 });

@@ -348,7 +348,7 @@ export const flowEndpoints = {
     path: '/v1/flows/:id',
     title: 'Cancel a flow',
     summary: 'Discards all messages of a flow that have not completed, including dead letters.',
-    access: 'manage',
+    access: 'control',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
     body: undefined,

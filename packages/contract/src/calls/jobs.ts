@@ -84,7 +84,7 @@ export const jobEndpoints = {
     summary: 'Publishes a copy of a completed message under a new ID.',
     notes:
       'The completed message is kept. The copy has no `dedupId` and no recorded steps, and is not sent to subscribers. The copy of a flow step can read the results of its dependencies for as long as the flow is kept, but does not affect the flow. With `to`, a client token also needs the `receive` scope on this topic and the `publish` scope on the target.',
-    access: 'manage',
+    access: 'control',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],
     body: replayBodySchema,

@@ -231,7 +231,7 @@ export const messageIdsSchema = z
 export const redriveBodySchema = strictObject({
   ids: [
     messageIdsSchema.exactOptional(),
-    'IDs or `dedup:` references of the dead letters to redrive. Default: all dead letters, oldest first.',
+    'IDs or `dedup:` references of the dead letters to redrive. Default: all dead letters, oldest first, for which a client token needs the `manage` scope instead of `control`.',
   ],
   max: [wholeNumber(1).exactOptional(), 'Maximum number of dead letters to redrive.'],
   to: [
@@ -431,7 +431,7 @@ export const messageEndpoints = {
     summary: 'Updates a message that is ready, delayed or waiting.',
     notes:
       'Omitted fields are unchanged. The message keeps its ID, key, history and position in the topic, and copies in other topics are not affected. Updating a leased message or a dead letter fails with `not-waiting`.\n\n`delayMs` and `ttlMs` count from the time of the request, so repeating the request postpones the message again. Send an `Idempotency-Key` to retry safely.',
-    access: 'manage',
+    access: 'control',
     answeredBy: 'leader',
     parameters: ['idempotencyKey', 'timeoutMs'],
     body: patchMessageBodySchema,
@@ -457,7 +457,7 @@ export const messageEndpoints = {
     summary: 'Deletes a message in any state except `completed`.',
     notes:
       'If the message is leased, the consumer gets the code `cancelled` when trying to settle the message or extend the lease. The message is counted as `purged` in the topic statistics. To cancel all messages with a given key, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk) with `"in":"key"`.',
-    access: 'manage',
+    access: 'control',
     answeredBy: 'leader',
     parameters: ['dryRun', 'freeDedupId', 'idempotencyKey', 'timeoutMs'],
     body: undefined,
@@ -472,7 +472,7 @@ export const messageEndpoints = {
     summary: 'Republishes messages from the dead-letter queue.',
     notes:
       'The messages go to the end of the topic, and keep their IDs. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. Without `ids`, skipping the jobs that `answered` counts needs cluster version 28. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
-    access: 'manage',
+    access: 'control',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],
     body: redriveBodySchema,

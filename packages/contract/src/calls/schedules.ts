@@ -247,7 +247,7 @@ const example = {
 
 const CHANGE_ERRORS = ['unknown-schedule', 'version-mismatch', 'member-outdated'] as const;
 
-const scheduleAction = { access: 'manage', answeredBy: 'leader', body: undefined } as const;
+const scheduleAction = { access: 'control', answeredBy: 'leader', body: undefined } as const;
 
 /** Schedule endpoints. A token's scopes are checked against the schedule's topic. */
 export const scheduleEndpoints = {
@@ -256,8 +256,8 @@ export const scheduleEndpoints = {
     path: '/v1/schedules/:name',
     title: 'Create or replace a schedule',
     summary: 'Creates or replaces a schedule. A schedule publishes one message each time it runs.',
-    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history, its paused state and, unless you set it, \`managed\`. The next run time is also preserved unless the timing fields change.\n\nIf a schedule with this name publishes to another topic, the request fails with \`schedule-exists\`, unless it has \`If-Match\`. Send \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`manage\` and \`publish\` scopes on the topic.`,
-    access: 'manage',
+    notes: `Repeating the request changes nothing, so an application can send it on every startup. Replacing a schedule preserves its run history, its paused state and, unless you set it, \`managed\`. The next run time is also preserved unless the timing fields change.\n\nIf a schedule with this name publishes to another topic, the request fails with \`schedule-exists\`, unless it has \`If-Match\`. Send \`If-Match\` to replace only the definition that you read, or \`If-None-Match: *\` to only create the schedule.\n\nEach message gets the attributes \`rrmq-schedule\` and \`rrmq-scheduled-at\`. A cluster can have up to ${SCHEDULES_MAX} schedules. A client token needs the \`control\` and \`publish\` scopes on the topic.`,
+    access: 'control',
     answeredBy: 'leader',
     parameters: ['dryRun', 'ifMatch', 'ifNoneMatch', 'idempotencyKey', 'timeoutMs'],
     body: putScheduleBodySchema,
@@ -292,7 +292,7 @@ export const scheduleEndpoints = {
     summary: 'Returns a schedule with its upcoming run times and recent runs.',
     notes:
       'The `ETag` response header has the same value as the `etag` field. The response contains the message, so a client token also needs the `read` or the `publish` scope on the topic.',
-    access: 'manage',
+    access: 'control',
     answeredBy: 'any-node',
     parameters: ['consistency', 'minIndex', 'timeoutMs'],
     body: undefined,

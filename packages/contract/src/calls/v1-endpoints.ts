@@ -200,7 +200,10 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     // Any token is sufficient if the path names no topic or schedule.
     ...when(access === 'admin' || /:(?:topic|name)\b/.test(path), 'forbidden'),
     ...when(access === 'admin', 'admin-token-required'),
-    ...when(['publish', 'read', 'receive', 'manage'].includes(access), 'page-not-allowed'),
+    ...when(
+      ['publish', 'read', 'receive', 'control', 'manage'].includes(access),
+      'page-not-allowed',
+    ),
     ...when(
       answeredBy === 'leader' || isRead,
       'not-leader',
@@ -212,7 +215,7 @@ function implied(endpoint: V1Endpoint): ProblemCode[] {
     ...when(isRead, 'index-not-reached'),
     // The leader's response to a forwarded request can be lost.
     ...when(answeredBy === 'leader' && method !== 'GET', 'not-committed-in-time'),
-    ...when(access === 'manage' && method !== 'GET', 'restoring'),
+    ...when((access === 'control' || access === 'manage') && method !== 'GET', 'restoring'),
     ...when(parameters?.includes('idempotencyKey') === true, 'key-reused'),
     ...when(repeatRuleOf(endpoint) === 'keyed', 'request-forgotten'),
     ...when(body !== undefined, 'unsupported-media-type'),

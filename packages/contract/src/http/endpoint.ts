@@ -15,6 +15,8 @@ export type Access =
   /** Looks at jobs without leasing or changing them. The `receive` scope includes this access. */
   | 'read'
   | 'receive'
+  /** Changes schedules, and jobs that the request names by ID. The `manage` scope includes this access. */
+  | 'control'
   | 'manage'
   /** Needs admin access. If no admin token is configured, clients on the same machine as the node have admin access. */
   | 'admin';

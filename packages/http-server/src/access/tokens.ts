@@ -101,7 +101,9 @@ function allows(scope: Scope, access: Access, topic: string | undefined): boolea
   const isAny = access === 'any-token' || access === 'open';
   if (topic === undefined) return isAny;
   if (scope.kind === 'metrics') return false;
-  const isIncluded = access === 'read' && scope.kind === 'receive';
+  const isIncluded =
+    (access === 'read' && scope.kind === 'receive') ||
+    (access === 'control' && scope.kind === 'manage');
   if (!isAny && !isIncluded && scope.kind !== access) return false;
   return scope.isPrefix ? topic.startsWith(scope.topic) : topic === scope.topic;
 }

@@ -45,7 +45,26 @@ export function checkTransfer(grant: Grant, transfer: Transfer): ErrorReply | un
 export const checkReadable = (grant: Grant, topic: string): ErrorReply | undefined =>
   grant.may('read', topic) ? undefined : forbidden('read', topic);
 
-/** Checks a redrive or a replay. Without a target, the messages stay in their topic, so `manage` is enough. */
+/** The part of a redrive or a bulk operation that decides its scope. */
+interface JobChoice {
+  readonly ids?: readonly string[] | undefined;
+}
+
+/** Returns the scope that changes the chosen jobs. A filter beside `ids` can only narrow them. */
+export const scopeToChange = ({ ids }: JobChoice): 'control' | 'manage' =>
+  ids === undefined ? 'manage' : 'control';
+
+/** Returns an error unless the client may change the chosen jobs of a topic. */
+export function checkChangeable(
+  grant: Grant,
+  topic: string,
+  choice: JobChoice,
+): ErrorReply | undefined {
+  const scope = scopeToChange(choice);
+  return grant.may(scope, topic) ? undefined : forbidden(scope, topic);
+}
+
+/** Checks a redrive or a replay. Without a target, the messages stay in their topic, so they need no further scope. */
 export const checkRepublish = (
   grant: Grant,
   from: string,

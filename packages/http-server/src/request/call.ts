@@ -160,7 +160,9 @@ export class Call implements DeadlineEntry {
 
   get accessRequest(): AccessRequest {
     const { request, route, params } = this;
-    return { request, access: route.access, topic: params.topic, fullAccess: route.row.access };
+    // A handler that checks scopes itself also names the one that is missing.
+    const topic = route.access === route.row.access ? params.topic : undefined;
+    return { request, access: route.access, topic, fullAccess: route.row.access };
   }
 
   /** Returns an error if the client has lost access in the entries that were applied since the request arrived. */

@@ -61,6 +61,12 @@ export function v1Routes(handlers: Handlers, limits: HttpLimits): Route[] {
   return names.map((name) => v1Route(name, handlers, limits));
 }
 
+/** Returns whether a handler checks scopes itself, because the topic is not in the path or the body decides the scope. */
+const checksOwnScopes = (name: V1EndpointName, path: string): boolean =>
+  name === 'redrive' ||
+  name === 'changeMessages' ||
+  /^\/v1\/(?:schedules|flows|waits|ready|search|count|export|bulk|dead)/.test(path);
+
 function v1Route<Name extends V1EndpointName>(
   name: Name,
   handlers: Pick<Handlers, Name>,
@@ -94,10 +100,7 @@ function v1Route<Name extends V1EndpointName>(
     name,
     row,
     api: v1Api,
-    // These handlers check scopes themselves, because the topic is not in the path.
-    access: /^\/v1\/(?:schedules|flows|waits|ready|search|count|export|bulk|dead)/.test(path)
-      ? 'any-token'
-      : access,
+    access: checksOwnScopes(name, path) ? 'any-token' : access,
     supportsHead: method === 'GET' && typeof replies[200] !== 'string',
     showsIndex: /^\/v1\/(?:topics|schedules|flows|search|count|bulk|dead)/.test(path),
     bodyBytesMax: bytesMax,

@@ -77,7 +77,7 @@ export interface JobLocation extends JobId {
 interface JobChange {
   readonly topic: string;
   /** The scope that the client needs on the topic that holds the job. */
-  readonly scope: 'manage' | 'publish';
+  readonly scope: 'control' | 'publish';
   /** Validates what only the leader can validate. Invalid input is reported even if the job does not exist. */
   checkInput?(): ErrorReply | undefined;
   commandFor(location: JobLocation): PlainCommand | ErrorReply;

@@ -507,6 +507,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   createToken: {
+    'member-outdated': { prepare: outdated, body: { name: 'shop', scopes: ['control:orders'] } },
     restoring: { withoutTopic: true, prepare: restoring },
     'too-many-tokens': {
       prepare: async ({ group }) => {
@@ -630,7 +631,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
 
 /** Returns the way to make an endpoint fail with `code`, or `undefined` if none is defined. */
 export function trialOf(name: V1EndpointName, code: ProblemCode): Trial | undefined {
-  const isManaging = v1Endpoints[name].access === 'manage';
+  const isManaging = ['control', 'manage'].includes(v1Endpoints[name].access);
   if (code === 'restoring' && isManaging)
     return { prepare: ({ group }) => overtake(group, beginRestore, 0, ['propose']) };
   const own =

@@ -1,4 +1,4 @@
-// Redrives dead letters by ID. Dry runs need only the `manage` scope, unlike reading the messages.
+// Redrives dead letters by ID. Dry runs need only the `control` scope, unlike reading the messages.
 import type { BulkResult } from '@rrmq/client';
 import type { Session } from '../../session.ts';
 

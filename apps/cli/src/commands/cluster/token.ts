@@ -13,7 +13,7 @@ export function addTokenCommands(program: RrmqCommand): void {
     .argument('<name>', 'Name that identifies the client')
     .argument(
       '<scope...>',
-      'Permissions: publish:TOPIC, read:TOPIC, receive:TOPIC, manage:TOPIC, metrics or admin',
+      'Permissions: publish:TOPIC, read:TOPIC, receive:TOPIC, control:TOPIC, manage:TOPIC, metrics or admin',
     )
     .option(
       '--ttl <duration>',
@@ -27,11 +27,14 @@ Use RRMQ_TOKEN or --token-file with this CLI, the token option with the SDK, and
 an Authorization: Bearer header with other HTTP clients.
 
 The read scope shows jobs and problems, but cannot take or change a job. The
-receive scope includes it. The metrics scope shows the counts of all topics at
+receive scope includes it. The control scope changes, cancels and retries jobs
+by ID, and manages schedules. The manage scope includes it, and can also change,
+purge and delete the topic. The metrics scope shows the counts of all topics at
 /metrics, but no job.
 
 Examples:
   $ rrmq token create billing 'publish:orders.*' receive:invoices --ttl 90d
+  $ rrmq token create web publish:reports read:reports control:reports
   $ rrmq token create support 'read:*'
   $ rrmq token create prometheus metrics > prometheus.token
   $ rrmq token create operator admin > operator.token

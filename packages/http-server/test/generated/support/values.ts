@@ -54,7 +54,7 @@ const TEXTS: Readonly<Record<string, readonly string[]>> = {
   contentType: ['application/json', 'text/plain', 'image/png'],
   cron: ['* * * * *', '@daily'],
   timeZone: ['UTC', 'Europe/Berlin'],
-  scopes: ['admin', 'publish:*', 'receive:red', 'manage:blue'],
+  scopes: ['admin', 'publish:*', 'receive:red', 'control:red', 'manage:blue'],
   step: ['step-0', 'step-1', 'step-2'],
   Prefer: ['return=minimal', 'fetch=ahead', 'fetch=ahead, return=minimal, slots=1'],
   traceparent: ['00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01'],

@@ -88,7 +88,7 @@ class TopicSchedules:
         except RrmqError as error:
             if error.retryable:
                 raise
-            return {}  # Reading a schedule needs the scope `manage`, which a worker may lack.
+            return {}  # Reading a schedule needs the scope `control`, which a worker may lack.
 
     def _is_predecessor(self, name: str, attributes: Json, task: Declaration, label: str) -> bool:
         """Returns whether a worker stored this schedule for the same task under another path."""
