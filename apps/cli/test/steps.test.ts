@@ -72,6 +72,8 @@ describe('a job with a fan-out', () => {
     const { ownFlow } = await extracts.message(id);
     for (const line of [`peek ${extracts.name} --state waiting`, `flow show ${ownFlow}`])
       expect((await run(line, onTerminal)).out).toContain(counts);
+    expect((await run('flow ls')).out).toBe('');
+    expect((await run('flow ls --include-jobs')).out.split('\n')).toContain(ownFlow);
   });
 });
 

@@ -48,15 +48,16 @@ describe('rrmq token', () => {
     const env = { RRMQ_TOKEN: (await real.run(create)).out.trim() };
     const run = (line: string) => real.run(line.split(' '), { env });
     await real.run(['topic', 'create', 'reports']);
-    const id = (await run('publish reports may --delay 1h')).out.trim();
+    const id = 'dedup:may';
     for (const line of [
-      `jobs run-now reports ${id}`,
-      `jobs reject reports ${id} --yes`,
+      'publish reports may --delay 1h --dedup-id may',
+      `jobs run-now reports ${id} --state scheduled --yes`,
+      `jobs reject reports ${id}`,
       `dead redrive reports ${id}`,
       `cancel reports ${id}`,
-      'schedule set monthly reports may --every 1h',
+      'schedule put monthly reports may --every 1h',
       'schedule pause monthly',
-      'schedule delete monthly --yes',
+      'schedule delete monthly',
     ]) {
       const { code, err } = await run(line);
       expect({ line, code, err }).toEqual({ line, code: 0, err: expect.any(String) });

@@ -14,7 +14,7 @@ export type Query = Readonly<
       | 'topic'
       | 'step'
       | 'filter'
-      | 'children'
+      | 'jobs'
       | 'only'
       | 'since'
       | 'until'

@@ -134,9 +134,11 @@ describe('a calls step', () => {
   });
 
   it.each([
-    ['', ['mails', 'orders']],
-    ['topLevel=true', ['orders']],
-    ['name=MAIL', ['mails']],
+    ['', []],
+    ['topLevel=false', []],
+    ['includeJobs=true', ['mails', 'orders']],
+    ['includeJobs=true&topLevel=true', ['orders']],
+    ['includeJobs=true&name=MAIL', ['mails']],
   ])('has a durable child, and the flows that match "%s" are %j', async (query, names) => {
     await using t = await JobCalls.start();
     await callMany(t, 1);

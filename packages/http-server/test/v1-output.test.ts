@@ -129,9 +129,9 @@ describe('appending output', () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);
     await append(t, token, 0, ['a']);
-    expect(await t.get('flows')).toMatchObject({ flows: [] });
+    expect(await t.get('flows?includeJobs=true')).toMatchObject({ flows: [] });
     await append(t, token, 1, [inShip('b')]);
-    expect(await t.get('flows')).toMatchObject({ flows: [{}] });
+    expect(await t.get('flows?includeJobs=true')).toMatchObject({ flows: [{}] });
     expect(await readField(t, 'phase')).toEqual({ ship: 'running' });
     await t.record(token, [{ ...SHIPPED, started: true, after: 0 }]);
     expect(await readField(t, 'after')).toEqual({ ship: 0 });

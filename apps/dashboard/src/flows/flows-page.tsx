@@ -16,6 +16,9 @@ const PAGE_FLOWS = 25;
 const REQUESTS_MAX = 10;
 const STATES = ['running', 'failed', 'completed', 'cancelled'] as const;
 
+/** Children stay hidden, because one job can have thousands, and its page links to them. */
+const TOP_LEVEL_JOBS = { includeJobs: 'true', topLevel: 'true' } as const;
+
 const EXAMPLE = JSON.stringify({
   messages: [
     { name: 'charge', topic: 'orders', body: 1 },
@@ -25,8 +28,8 @@ const EXAMPLE = JSON.stringify({
 
 /** Loads one page of flows. A response can be short or empty although more flows match, so this follows the cursor. */
 async function fetchFlows(view: Query, signal: AbortSignal) {
-  const { state, search, children, after } = view;
-  const filter = { state, name: search, topLevel: String(children === undefined) };
+  const { state, search, jobs, after } = view;
+  const filter = { state, name: search, ...(jobs !== undefined && TOP_LEVEL_JOBS) };
   const flows: FlowPage['flows'] = [];
   for (let cursor = after, requests = 1; ; requests++) {
     const page = await read<'listFlows'>('flows', {
@@ -42,7 +45,7 @@ async function fetchFlows(view: Query, signal: AbortSignal) {
 
 export function FlowsPage({ query }: { query: Query }) {
   const { after, ...filter } = query;
-  const { state, search, children } = filter;
+  const { state, search, jobs } = filter;
   const { value, error } = usePoll((signal) => fetchFlows(query, signal), [query]);
   const page = value?.view === query ? value : undefined;
   const submit = (form: FormData) =>
@@ -67,10 +70,8 @@ export function FlowsPage({ query }: { query: Query }) {
               </a>
             ))}
           </nav>
-          <a
-            href={flowsHref({ ...filter, children: children === undefined ? 'shown' : undefined })}
-          >
-            {children === undefined ? 'Show' : 'Hide'} child jobs
+          <a href={flowsHref({ ...filter, jobs: jobs === undefined ? 'shown' : undefined })}>
+            {jobs === undefined ? 'Show' : 'Hide'} durable jobs
           </a>
           <form
             key={search}

@@ -104,6 +104,9 @@ withBrowser('Finding a failed job in a browser', () => {
     await tab.sees('Redrove 1 job.');
 
     await tab.follow('Flows');
+    await tab.sees('No flows.');
+    await tab.follow('Show durable jobs');
+    await tab.sees('Hide durable jobs');
     const filter = tab.page.getByLabel('Filter by name');
     await filter.fill('invoices');
     await tab.press('Filter');

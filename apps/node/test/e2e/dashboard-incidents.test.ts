@@ -118,7 +118,8 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     expect(await tab.accessibilityIssues()).toEqual([]);
 
     await tab.follow('Flows');
-    await tab.sees('durable job');
+    await tab.follow('Show durable jobs');
+    await tab.sees(/^durable job/);
     await tab.follow(/^documents flow-/);
     await tab.press('Send signal approved');
     await tab.enter({ Payload: '{by' });

@@ -255,15 +255,16 @@ export const flowEndpoints = {
   listFlows: {
     method: 'GET',
     path: '/v1/flows',
-    summary: 'Lists flows, newest first.',
+    summary: 'Lists published flows, newest first.',
     notes:
-      'A flow is omitted unless your token has the `read` scope on all of its topics, including those that a step was moved to. A page can be short or even empty, so keep paging until `nextCursor` is `null`.',
+      'A job that has durable steps or children is still one job, so its `ownFlow` is listed only with `includeJobs`. A flow is omitted unless your token has the `read` scope on all of its topics, including those that a step was moved to. A page can be short or even empty, so keep paging until `nextCursor` is `null`.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: [
       'flowState',
       'flowKey',
       'flowName',
+      'includeJobs',
       'topLevel',
       'limit',
       'pageCursor',

@@ -191,12 +191,19 @@ export const v1Parameters = {
     schema: shortText(SEARCH_BYTES_MAX),
     summary: 'Return only the flows whose name contains this text, ignoring case.',
   },
+  includeJobs: {
+    in: 'query',
+    name: 'includeJobs',
+    schema: trueOrFalse,
+    summary:
+      'If `true`, also return the `ownFlow` of each job that has durable steps or children. `key` never selects such a flow.',
+  },
   topLevel: {
     in: 'query',
     name: 'topLevel',
     schema: trueOrFalse,
     summary:
-      'If `true`, omit the flow of a durable job that is itself a child of another job or a step of another flow.',
+      'If `true`, `includeJobs` omits a job that is itself a child of another job or a step of another flow.',
   },
   readsTypes: {
     in: 'query',

@@ -109,7 +109,9 @@ async function namesStartingWith(
   try {
     const { client } = connect({ timeoutMs: NAMES_TIMEOUT_MS });
     let flows = 0;
-    for await (const each of client[kind].list()) {
+    // The list of flows omits those of durable jobs, so it can have any number of empty pages.
+    const options = kind === 'flows' ? { signal: AbortSignal.timeout(NAMES_TIMEOUT_MS) } : {};
+    for await (const each of client[kind].list(options)) {
       const candidate = candidateOf(each);
       if (candidate.value.startsWith(typed)) found.push(candidate);
       // A cluster can hold millions of flows, so only the newest are offered.

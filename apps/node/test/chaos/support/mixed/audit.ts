@@ -70,7 +70,8 @@ async function readNode(api: Api, node: number, minIndex: number): Promise<NodeV
   }
   const { schedules } = (await api.read('listSchedules', from)).body;
   others.push(...schedules.map((schedule) => withoutRemovedJobs(schedule, topics)));
-  others.push(...(await api.read('listFlows', from)).body.flows);
+  const withJobs = { node, query: { ...from.query, includeJobs: 'true' } };
+  others.push(...(await api.read('listFlows', withJobs)).body.flows);
   const after = await api.read('listTopics', from);
   const [first, last] = [before, after].map(({ body }) =>
     JSON.stringify(body.topics.map(withoutLocalStats)),
@@ -241,7 +242,9 @@ export async function drain(actor: Actor): Promise<void> {
   for (;;) {
     const { topics } = (await api.read('listTopics')).body;
     const live = topics.reduce((sum, { stats }) => sum + liveCountOf(stats), 0);
-    const { flows } = (await api.read('listFlows', { query: { state: 'running' } })).body;
+    const { flows } = (
+      await api.read('listFlows', { query: { state: 'running', includeJobs: 'true' } })
+    ).body;
     if (live === 0 && flows.length === 0) return;
     if (live < best.live) best = { live, atMs: performance.now() };
     if (performance.now() - best.atMs > PATIENCE_MS) {
