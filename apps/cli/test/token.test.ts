@@ -46,6 +46,7 @@ describe('rrmq token', () => {
   it('creates a token that controls single jobs and schedules, but not their topic', async () => {
     const create = ['token', 'create', 'web', 'control:reports', 'publish:reports'];
     const env = { RRMQ_TOKEN: (await real.run(create)).out.trim() };
+    expect(env.RRMQ_TOKEN).toMatch(/^rrmq_/);
     const run = (line: string) => real.run(line.split(' '), { env });
     await real.run(['topic', 'create', 'reports']);
     const id = 'dedup:may';
@@ -69,7 +70,7 @@ describe('rrmq token', () => {
     ])
       expect([line, (await run(line)).err]).toEqual([
         line,
-        expect.stringContaining('"manage:reports"'),
+        expect.stringContaining('lacks the "manage" scope'),
       ]);
   });
 
