@@ -50,7 +50,7 @@ interface ApplierOptions<Result> extends Pick<
   /** Returns whether the applier must pause. Call `poke` when the pause ends. */
   readonly isPaused: () => boolean;
   /** Returns whether a caller may be waiting for the result of the next command. */
-  readonly isAwaited: () => boolean;
+  readonly isAwaited: (entry: Entry) => boolean;
   /** Called with the result of each applied command. */
   readonly onResult: (entry: Entry, result: Result) => void;
   /** Called after `core.applied` may have advanced. */
@@ -243,12 +243,13 @@ export class Applier<Result> {
   }
 
   /** Applies the next slice of a command. Most commands have only one. */
-  #applySlice({ payload, at, index }: Entry): IteratorResult<void, Result> {
+  #applySlice(entry: Entry): IteratorResult<void, Result> {
+    const { payload, at, index } = entry;
     const { machine, isAwaited } = this.#options;
     try {
-      this.#slices ??= machine.applyInSlices?.(payload, at, index, isAwaited());
+      this.#slices ??= machine.applyInSlices?.(payload, at, index, isAwaited(entry));
       if (this.#slices !== undefined) return this.#slices.next();
-      return { done: true, value: machine.apply(payload, at, index, isAwaited()) };
+      return { done: true, value: machine.apply(payload, at, index, isAwaited(entry)) };
     } catch (error) {
       throw new ApplyFailed(index, payload, error);
     }

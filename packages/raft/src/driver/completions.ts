@@ -44,6 +44,12 @@ export class Completions<Result> {
     return this.#waiting > 0 || this.#inDoubt.length > 0;
   }
 
+  /** Returns whether a caller can still receive the result of the next command to apply. */
+  awaits({ index, term }: Pick<Entry, 'index' | 'term'>): boolean {
+    if (index >= (this.#batches[this.#head]?.first ?? Infinity)) return true;
+    return this.#inDoubt.some((each) => each.index === index && each.term === term);
+  }
+
   /** Registers one callback per entry for a batch that was appended at index `first` in `term`. */
   add(first: LogIndex, term: Term, dones: readonly Done<Result>[]): void {
     const newest = this.#batches.at(-1);

@@ -98,7 +98,7 @@ export class RaftNode<Result> implements Group<Result> {
       ...node,
       machine,
       isPaused: () => this.#flusher.isFull || this.#flusher.awaitsLog,
-      isAwaited: () => this.#completions.hasCallers,
+      isAwaited: (entry) => this.#completions.awaits(entry),
       onResult: (entry, result) => this.#completions.committed(entry, result),
       onApplied: () => {
         this.#pacer.applied();
