@@ -22,7 +22,7 @@ const volatile = [
 
 /** Paths of numbers that are measured or depend on how the cluster started, including everything under `rates`. */
 const measured =
-  /(?:port|internalPort|term|match|lagEntries|lagMs|syncMs|moves\.0\.moved|rates\.\w+|points\.0\.(?:wait|run)Ms|(?:indexes|disk)\.\w+)$/;
+  /(?:port|internalPort|term|match|lagEntries|lagMs|syncMs|moves\.0\.moved|rates\.\w+|points\.0\.(?:wait|run)Ms|names\.0\.\w*[rR]unMs|(?:indexes|disk)\.\w+)$/;
 
 interface Received {
   readonly messages: readonly { readonly token: string }[];
@@ -95,7 +95,7 @@ class Story {
 }
 
 /** Merges the points of a history, because the examples may run across the boundary between two steps. */
-function asOneStep({ stepMs, points }: HistoryBody): HistoryBody {
+function asOneStep({ stepMs, points, names = [] }: HistoryBody): HistoryBody {
   const merged = points.reduce((before, point) => ({
     ...point,
     published: before.published + point.published,
@@ -105,7 +105,7 @@ function asOneStep({ stepMs, points }: HistoryBody): HistoryBody {
     waitMs: before.waitMs ?? point.waitMs,
     runMs: before.runMs ?? point.runMs,
   }));
-  return { stepMs, points: [merged] };
+  return { stepMs, points: [merged], names };
 }
 
 const isVolatile = (found: string, told: string): boolean =>

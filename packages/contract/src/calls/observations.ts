@@ -46,11 +46,23 @@ const historyPointSchema = object({
   waitMs: [z.number().nullable(), 'Mean time from becoming ready to delivery.'],
   runMs: [
     z.number().nullable(),
-    'Mean `runMs` of the acks. Without `runMs`, the time from delivery to ack, nack or rejection is used.',
+    'Mean run time of the jobs that finished within the step. It covers all runs of a job.',
   ],
 });
 
 export type HistoryPoint = z.infer<typeof historyPointSchema>;
+
+const nameHistorySchema = object({
+  name: [
+    anyString.nullable(),
+    'Job name, which is empty for jobs without one. `null` stands for all names beyond the limits.',
+  ],
+  completed: [integer, 'Jobs acked or popped.'],
+  failed: [integer, 'Failed attempts, which are nacks, rejections and expired leases.'],
+  failedSteps: [integer, 'Failed runs of step functions.'],
+  runMs: [z.number().nullable(), 'Mean run time of the jobs that finished.'],
+  totalRunMs: [integer, 'Total run time of those jobs.'],
+});
 
 /** `GET /v1/history` */
 export const historySchema = object({
@@ -58,6 +70,10 @@ export const historySchema = object({
   points: [
     z.array(historyPointSchema),
     'One point per step, oldest first. The last point is the current, unfinished step.',
+  ],
+  names: [
+    z.array(nameHistorySchema).exactOptional(),
+    "The last hour by job name, as counted by the current leader. It needs `topic`, and a token that can read the topic's jobs.",
   ],
 });
 
@@ -267,7 +283,8 @@ export const observationEndpoints = {
     method: 'GET',
     path: '/v1/history',
     title: 'Get the last hour',
-    summary: 'Returns the throughput, backlog, wait time and run time of the last hour.',
+    summary:
+      'Returns the throughput, backlog, wait time and run time of the last hour, and the outcomes by job name.',
     notes:
       'Without `topic`, the figures cover all topics that your token can access. See [Monitoring](../operate/monitoring.md#workers-and-history) for the limits.',
     access: 'any-token',
@@ -297,6 +314,7 @@ export const observationEndpoints = {
               runMs: 12,
             },
           ],
+          names: [{ name: '', completed: 1, failed: 2, failedSteps: 0, runMs: 12, totalRunMs: 24 }],
         },
       },
     ],

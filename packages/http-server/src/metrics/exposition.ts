@@ -45,10 +45,12 @@ export class Durations {
 
   lines(name: string): string {
     const labels = this.#labels;
+    // A scrape can have thousands of histograms, so the labels are escaped once for all buckets.
+    const start = `${name}_bucket{${[...formatLabels(labels), 'le="'].join(',')}`;
     let [text, total] = ['', 0];
     for (const [bucket, count] of this.#counts.entries()) {
       total += count;
-      text += line(`${name}_bucket`, { ...labels, le: this.#bounds[bucket] ?? '+Inf' }, total);
+      text += `${start}${this.#bounds[bucket] ?? '+Inf'}"} ${total}\n`;
     }
     return text + line(`${name}_sum`, labels, this.#seconds) + line(`${name}_count`, labels, total);
   }
@@ -62,8 +64,11 @@ function sampleLines(name: string, samples: Sample[] | number): string {
   return samples.map(({ labels, value }) => line(name, labels, value)).join('');
 }
 
+const formatLabels = (labels: Labels): string[] =>
+  Object.entries(labels).map(([label, of]) => `${label}="${escaped(String(of))}"`);
+
 function line(name: string, labels: Labels, value: number): string {
-  const pairs = Object.entries(labels).map(([label, of]) => `${label}="${escaped(String(of))}"`);
+  const pairs = formatLabels(labels);
   return `${name}${pairs.length === 0 ? '' : `{${pairs.join(',')}}`} ${value}\n`;
 }
 

@@ -1,21 +1,25 @@
 import type { QueueView } from '@rrmq/queue';
-import { Durations, histogram } from '../metrics/exposition.ts';
+import { Durations, counter, histogram } from '../metrics/exposition.ts';
 import { LABELS_MAX, OTHERS, canBeLabel } from '../metrics/topic-sums.ts';
 
 /** Upper bounds of the buckets, in seconds. The buckets cover everything from an idle consumer to an hour's backlog. */
-const BOUNDS = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 30, 120, 600, 3600];
+export const TIMING_BOUNDS = [0.005, 0.025, 0.1, 0.25, 1, 2.5, 10, 30, 120, 600, 3600];
 
 interface TopicTimings {
+  readonly topic: string;
   readonly wait: Durations;
   readonly run: Durations;
+  failedSteps: number;
 }
 
 const newTimings = (topic: string): TopicTimings => ({
-  wait: new Durations(BOUNDS, { topic }),
-  run: new Durations(BOUNDS, { topic }),
+  topic,
+  failedSteps: 0,
+  wait: new Durations(TIMING_BOUNDS, { topic }),
+  run: new Durations(TIMING_BOUNDS, { topic }),
 });
 
-/** Histograms of wait and run times, under a bounded number of `topic` labels. */
+/** The wait times, run times and failed steps that the leader measures, under a bounded number of `topic` labels. */
 export class Timings {
   readonly #topics = new Map<string, TopicTimings>();
   #others: TopicTimings | undefined;
@@ -31,12 +35,17 @@ export class Timings {
     return timings;
   }
 
-  /** Formats the histograms, and frees the labels of deleted topics. `isVisible` selects the labels. */
+  /** Formats the metrics, and frees the labels of deleted topics. `isVisible` selects the labels. */
   metrics(queue: Pick<QueueView, 'has'>, isVisible: (label: string) => boolean): string[] {
     for (const topic of this.#topics.keys()) if (!queue.has(topic)) this.#topics.delete(topic);
     const all = [...this.#topics].flatMap(([topic, timings]) => (isVisible(topic) ? timings : []));
     if (this.#others !== undefined && isVisible(OTHERS)) all.push(this.#others);
     return [
+      counter(
+        'rrmq_topic_failed_steps_total',
+        'Failed runs of step functions while this node was the leader, including those that were retried or caught.',
+        all.map(({ topic, failedSteps }) => ({ labels: { topic }, value: failedSteps })),
+      ),
       histogram(
         'rrmq_topic_wait_seconds',
         'Time from becoming ready to the first delivery, measured while this node is the leader.',
@@ -44,7 +53,7 @@ export class Timings {
       ),
       histogram(
         'rrmq_topic_run_seconds',
-        'Time that workers took to process a message, measured while this node is the leader.',
+        'Total time of all runs of each job that finished while this node was the leader.',
         all.map(({ run }) => run),
       ),
     ];

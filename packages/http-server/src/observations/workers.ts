@@ -7,6 +7,7 @@ import {
   MESSAGES_PER_COMMAND_MAX,
   type Settled,
   type TokenRange,
+  type WatchedTopic,
   rangeOfToken,
 } from '@rrmq/queue/internal';
 import type { Group } from '@rrmq/raft';
@@ -112,7 +113,7 @@ interface WorkersOptions {
 
 /**
  * Observes the receive, stream and settle requests that the leader serves. It tracks the workers and their leases, and
- * measures wait and run times. The cost is one map entry per lease token, however many messages the token covers.
+ * measures wait times. The cost is one map entry per lease token, however many messages the token covers.
  */
 export class Workers {
   readonly #options: WorkersOptions;
@@ -202,10 +203,9 @@ export class Workers {
   ): void {
     const work = settlements.length === 0 ? undefined : this.#workOf(topic);
     if (work === undefined) return;
-    const { queue, history, timings, runTimes } = this.#options;
+    const { queue, runTimes } = this.#options;
     const activity = this.#seen(call, work, queue.time);
-    const { run } = timings.of(topic);
-    let [next, totalMs, timed] = [0, 0, 0];
+    let next = 0;
     for (const settlement of settlements) {
       const { action, part } = settlement;
       const size = part === undefined ? 1 : part.last - part.first + 1;
@@ -222,11 +222,7 @@ export class Workers {
       // Shorter runs make no difference to when a job counts as stuck.
       if (action === 'ack' && runMs > 1000 && holding?.name !== undefined)
         runTimes.add(work.number, holding.name, runMs);
-      run.add(runMs / 1000, count);
-      totalMs += runMs * count;
-      timed += count;
     }
-    if (timed > 0) history.addTime(work.number, 'run', totalMs, timed);
   }
 
   /** Records a request with durable steps or output. Like a release, a suspension is neither a success nor a failure. */
@@ -253,6 +249,12 @@ export class Workers {
     const range = rangeOfToken(token);
     if (work.holdings.get(keyOf(range))?.delivery !== range.delivery)
       this.#hold(work, { ...range, activity, deliveredAt, activeAt: deliveredAt, unsettled: 1 });
+  }
+
+  /** Returns the name of a leased job, if this leader has delivered it. This does not read the queue. */
+  findName({ name, number }: WatchedTopic, sequence: number): string | undefined {
+    const work = this.#topics.get(name);
+    return work?.number === number ? work.holdings.get(sequence)?.name : undefined;
   }
 
   /** Returns whether a worker has recently asked for the messages of a topic. */

@@ -5,6 +5,7 @@ import { type IncomingMessage, decodedOf } from '../message/incoming-message.ts'
 import { type JobFields, hasJobFields, needsJobRules } from '../message/job-fields.ts';
 import { jobFieldsIn } from '../message/message-encoding.ts';
 import { type Message, type MessageMeta, metaOf } from '../message/message.ts';
+import { endRun } from '../observations/job-runs.ts';
 import type { Holder } from '../state/jobs/dedup-holders.ts';
 import { ensureJobCounters } from '../state/jobs/topic-jobs.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -78,6 +79,7 @@ export function revokeDeliveries(state: QueueState, topic: Topic, meta: MessageM
   const lease = topic.leases.get(sequence);
   if (lease !== undefined) {
     saveFirstDelivery(state, topic, lease);
+    endRun(state, topic, lease, 'interrupted');
     topic.leases.delete(lease);
     makeReadyAgain(state, topic, lease);
   }

@@ -31,7 +31,14 @@ async function getHistory(call: Call, { query }: Input<'getHistory'>): Promise<R
   // Only a scope that covers every topic matches the empty name.
   const all = () => (maySee('') ? history.ofCluster() : history.ofTopics(maySee));
   const points = await (topic === undefined ? all() : history.ofTopic(topic));
-  return jsonReply(200, { stepMs: STEP_MS, points } satisfies HistoryBody);
+  const body: HistoryBody = { stepMs: STEP_MS, points };
+  // A name is part of its job, so it needs more than the counts do.
+  if (topic !== undefined && call.grant.may('read', topic.name)) {
+    const { jobNames, group, queue } = call.node;
+    jobNames.prune(queue);
+    body.names = jobNames.listRecent(topic.number, group.logTime() ?? queue.time);
+  }
+  return jsonReply(200, body);
 }
 
 /**
