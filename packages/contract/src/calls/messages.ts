@@ -198,6 +198,10 @@ export const peekedSchema = object({
     'Time the latest attempt started. For a message that has not completed, this is when the worker received it. A node keeps that time in memory for recent attempts, so it can be missing or too late after a restart.',
   ],
   completedAt: [timeSchema.exactOptional(), 'Time the message was acked.'],
+  runMs: [
+    integer.exactOptional(),
+    'Total time of all runs of a completed job that was durable or redelivered, without its waits. A node keeps it in memory for recent jobs, so it can be missing. The run time of any other job is the time from `startedAt` to `completedAt`.',
+  ],
   worker: [
     anyString.exactOptional(),
     'Name of the worker that acked the message or that holds its lease. Only the leader knows who holds a lease, so use `consistency=leader`.',
