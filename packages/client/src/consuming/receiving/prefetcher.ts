@@ -230,10 +230,19 @@ export class Prefetcher<Body> {
     const { extender } = settler;
     this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, received.respondedMs);
     const bytesEach = Math.ceil(received.bytes / messages.length);
-    const origin = { settler, maxFailures, maxCrashes, backoff, retains, ordered, bytesEach };
+    const nowMs = performance.now();
+    const origin = {
+      settler,
+      maxFailures,
+      maxCrashes,
+      backoff,
+      retains,
+      ordered,
+      bytesEach,
+      arrivedMs: nowMs,
+    };
     const recall = recallFrom(received.reply, received.settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
-    const nowMs = performance.now();
     // The response may have gone unread while a handler blocked the process, and a pause or a cancellation may have followed it.
     if (nowMs - sentMs > WAITING_MS_MAX + (this.#batching.extraAgeMs ?? 0))
       lease.confirmedMs = sentMs;
