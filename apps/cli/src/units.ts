@@ -162,8 +162,10 @@ export function formatAge(ms: number): string {
 export const formatSince = (time: string): string => formatAge(Date.now() - Date.parse(time));
 
 /** Formats the time between two RFC 3339 times: `250ms`, `1.5s`, `3m 20s`. */
-export function formatSpan(start: string, end: string): string {
-  const ms = Date.parse(end) - Date.parse(start);
+export const formatSpan = (start: string, end: string): string =>
+  formatSpanMs(Date.parse(end) - Date.parse(start));
+
+export function formatSpanMs(ms: number): string {
   if (ms < 1000) return `${ms}ms`;
   return ms < 9950 ? `${(ms / 1000).toFixed(1)}s` : formatAge(ms);
 }

@@ -50,8 +50,10 @@ export function stateOf({
   return retrying ? 'retrying' : 'scheduled';
 }
 
-/** Returns how long the last attempt of a completed message took, or how long a leased message has run. */
-export function runMsOf({ state, startedAt, completedAt }: Listed): number | undefined {
+/** Returns how long all runs of a completed message took, if that is known, or how long a leased message has run. */
+export function runMsOf(message: Listed): number | undefined {
+  const { state, startedAt, completedAt, deliveries, ownFlow } = message;
+  if (completedAt !== undefined && (deliveries > 1 || ownFlow !== undefined)) return message.runMs;
   if (startedAt === undefined) return undefined;
   if (completedAt !== undefined) return Date.parse(completedAt) - Date.parse(startedAt);
   return state === 'leased' ? Date.now() - Date.parse(startedAt) : undefined;

@@ -54,6 +54,7 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
   const { state, death, until = '', history, failures, key } = message;
   const reason =
     state === 'completed' ? undefined : history.findLast((event) => event.reason !== '')?.reason;
+  const runMs = runMsOf(message);
   const explanations = {
     dead:
       diagnosis?.cause === 'blocked-by-failure'
@@ -62,7 +63,7 @@ function StateBanner({ message, topic, diagnosis }: Loaded) {
     leased: `${runningText(message)} The lease expires in ${state === 'leased' && formatAge(until)} unless the consumer settles the job or extends the lease.`,
     delayed: `This job is delayed for another ${state === 'delayed' && formatAge(until)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
     waiting: `This job is waiting for ${plural(message.waitingFor ?? 0, 'step')} of its flow`,
-    completed: `This job was completed in ${formatDuration(runMsOf(message) ?? 0)}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
+    completed: `This job was completed${runMs === undefined ? '' : ` in ${formatDuration(runMs)}`}${failures > 0 ? ` after ${plural(failures, 'failure')}` : ''}.`,
     ready: 'This job is ready to be delivered.',
   };
   return (

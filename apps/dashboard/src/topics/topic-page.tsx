@@ -24,6 +24,7 @@ import { TopicWorkers } from '../workers/workers-page.tsx';
 import { countIn } from './counts.ts';
 import { listDeadLetterTopics } from './dead-letter-topics.ts';
 import { Features } from './features.tsx';
+import { JobNames } from './job-names.tsx';
 import { Limits } from './limits.tsx';
 import { LastMove, fetchLastMove } from './moves.tsx';
 import { PausedKeys } from './paused-keys.tsx';
@@ -92,6 +93,7 @@ export function TopicPage({ name, query }: { name: string; query: Query }) {
           {topic.history && hasActivity(topic.history) && (
             <Charts history={topic.history} isCompact />
           )}
+          {topic.history?.names && <JobNames topic={name} names={topic.history.names} />}
           {may('read', name) ? (
             <MessageList
               topic={topic}

@@ -15,6 +15,7 @@ import {
   formatQuantity,
   formatSince,
   formatSpan,
+  formatSpanMs,
 } from '../../units.ts';
 import { diagnosisFacts, diagnosisText, tryDiagnosis } from '../monitor/diagnosis.ts';
 import { describeChildren } from './child-counts.ts';
@@ -61,6 +62,13 @@ function describeLastFailure(message: StoredMessage): string {
 
 const spanOf = (start: string | undefined, end: string | undefined): string | undefined =>
   start === undefined || end === undefined ? undefined : formatSpan(start, end);
+
+/** Returns the time of all runs of a completed job. Its timestamps show only a single, plain run. */
+function runTimeOf(message: StoredMessage): string | undefined {
+  const { startedAt, completedAt, deliveries, ownFlow, runMs } = message;
+  if (runMs !== undefined) return formatSpanMs(runMs);
+  return deliveries > 1 || ownFlow !== undefined ? undefined : spanOf(startedAt, completedAt);
+}
 
 function columnsOf(state: StateFilter, rows: readonly StoredMessage[]): Column<StoredMessage>[] {
   /** Returns a column, unless no row has a value for it. */
@@ -111,7 +119,7 @@ function columnsOf(state: StateFilter, rows: readonly StoredMessage[]): Column<S
       since('completed'),
       {
         title: 'took',
-        text: (row) => spanOf(row.startedAt, row.completedAt) ?? '-',
+        text: (row) => runTimeOf(row) ?? '-',
         align: 'right',
       },
     ],
@@ -288,7 +296,7 @@ function jobFacts(message: StoredMessage): Facts {
     ['started', startedAt],
     ['completed', completedAt],
     ['wait time', spanOf(publishedAt, startedAt)],
-    ['run time', spanOf(startedAt, completedAt)],
+    ['run time', runTimeOf(message)],
     ['worker', message.worker],
     ['flow', flow?.id],
     ['step', flow?.step],
