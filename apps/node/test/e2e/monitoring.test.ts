@@ -65,7 +65,9 @@ async function createWaitingTopics(): Promise<void> {
 
 /** Publishes two orders, acks one and rejects the other. */
 async function processOrders(): Promise<void> {
-  await call('POST', 'topics/orders/messages', { messages: [{ body: 1 }, { body: 2 }] });
+  await call('POST', 'topics/orders/messages', {
+    messages: [{ body: 1, attributes: { name: 'ship' } }, { body: 2 }],
+  });
   const [good, bad] = await receive('orders', { max: 2 });
   await call('POST', 'topics/orders/settle', {
     ack: [good?.token],
@@ -99,7 +101,7 @@ afterAll(() => folder[Symbol.dispose]());
     const peerPorts = cluster.indexes.map((i) => `http://127.0.0.1:${cluster.ports[2 * i + 1]}`);
     const { token } = await call<{ token: string }>('POST', 'tokens', {
       name: 'prometheus',
-      scopes: ['metrics'],
+      scopes: ['metrics', 'read:orders'],
     });
     prometheus = await Prometheus.start([...peerPorts, standby.url], token);
     await createWaitingTopics();
