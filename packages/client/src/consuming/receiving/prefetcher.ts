@@ -5,7 +5,7 @@
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
-import { HAS_ISOLATION, HAS_EMBEDDED_QUEUE } from '../../platform/runtime.ts';
+import { HAS_ISOLATION, HAS_EMBEDDED_QUEUE, HAS_SOCKETS } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
 import type { Clock } from '../clock.ts';
@@ -230,8 +230,7 @@ export class Prefetcher<Body> {
     const { extender } = settler;
     this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, received.respondedMs);
     const bytesEach = Math.ceil(received.bytes / messages.length);
-    const nowMs = performance.now();
-    const origin = {
+    const origin: Origin = {
       settler,
       maxFailures,
       maxCrashes,
@@ -239,10 +238,11 @@ export class Prefetcher<Body> {
       retains,
       ordered,
       bytesEach,
-      arrivedMs: nowMs,
     };
     const recall = recallFrom(received.reply, received.settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
+    const nowMs = performance.now();
+    if (HAS_SOCKETS) origin.arrivedMs = nowMs;
     // The response may have gone unread while a handler blocked the process, and a pause or a cancellation may have followed it.
     if (nowMs - sentMs > WAITING_MS_MAX + (this.#batching.extraAgeMs ?? 0))
       lease.confirmedMs = sentMs;
