@@ -38,6 +38,10 @@ app.post('/documents/:id/approval', async ({ params, body }, response) => {
   response.status(204).end();
 });
 
+/** Leaves only the `message` of each failure, because a `reason` and a `stack` have the paths of the worker's source. */
+const omitStackTraces = (key: string, value: unknown): unknown =>
+  key === 'reason' || key === 'stack' ? undefined : value;
+
 // The server relays the changes, so the browser needs neither a token nor access to the cluster.
 app.get('/documents/:id/events', async ({ params }, response) => {
   const viewer = new AbortController();
@@ -49,7 +53,7 @@ app.get('/documents/:id/events', async ({ params }, response) => {
     for await (const status of topic.watch({ dedupId: params.id }, { signal: viewer.signal })) {
       // Without this header, nginx holds events back until its buffer is full.
       if (!response.headersSent) response.type('text/event-stream').set('X-Accel-Buffering', 'no');
-      response.write(`data: ${JSON.stringify(status)}\n\n`);
+      response.write(`data: ${JSON.stringify(status, omitStackTraces)}\n\n`);
     }
     response.end();
   } catch (error) {

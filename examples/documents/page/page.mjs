@@ -57,7 +57,7 @@ const needsApproval = (status) =>
 function describe(status) {
   if (status.result?.status === 'approved') return `Approved by ${status.result.by}`;
   if (status.result?.status === 'expired') return 'Not approved in time';
-  if (isFinished(status)) return `Stopped: ${status.reason}`;
+  if (isFinished(status)) return `Stopped: ${status.failure?.message}`;
   return needsApproval(status) ? 'Waiting for approval' : 'Processing';
 }
 

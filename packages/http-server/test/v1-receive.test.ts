@@ -424,7 +424,7 @@ describe('POST /v1/topics/{topic}/settle', () => {
       acked: 1,
     });
     const { history } = await calls.message('1-2');
-    expect(history).toEqual([
+    expect(history).toMatchObject([
       { at: '2026-01-01T00:00:00.000Z', kind: 'nack', reason: 'x'.repeat(4096) },
     ]);
   });

@@ -103,9 +103,13 @@ describe('a message export', () => {
     const { text, headers } = await node.call('GET', `${ORDERS}/export?state=all`);
     expect(headers['content-type']).toBe('application/x-ndjson');
     const lines = text.trimEnd().split('\n');
-    expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject(
-      (await peek(node, 'state=all')).messages,
-    );
+    // An export omits the fields that are derived from a reason.
+    const listed = (await peek(node, 'state=all')).messages.map(({ failure: _, ...job }) => ({
+      ...job,
+      history: job.history.map(({ at, kind, reason }) => ({ at, kind, reason })),
+    }));
+    expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject(listed);
+    expect(text).not.toContain('"failure"');
     expect(lines[2]).toContain('9007199254740993');
   });
 

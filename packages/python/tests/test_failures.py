@@ -27,7 +27,7 @@ def chain(errors: list[dict[str, Any]]) -> Exception:
 
 @pytest.mark.parametrize("row", SHARED, ids=[row["title"] for row in SHARED])
 def test_a_reason_starts_with_the_codes_and_causes(row: dict[str, Any]) -> None:
-    assert describe(chain(row["errors"])).startswith(row["reason"] + "\n")
+    assert describe(chain(row["errors"])) == row["reason"]
 
 
 def test_long_messages_do_not_push_out_a_code() -> None:

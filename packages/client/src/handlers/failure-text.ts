@@ -5,6 +5,9 @@ import { decodeUtf8, encodeUtf8, utf8Length } from '../platform/bytes.ts';
 /** Maximum number of errors to describe, including causes. With more, too little of each would fit in a reason. */
 const ERRORS_MAX = 6;
 
+/** Each failed cleanup wraps the first error once more. The limit ends a cycle. */
+const CLEANUPS_MAX = 1000;
+
 /** A longer `code` is not an error code. Some libraries use this property for source code. */
 const CODE = /^[^\r\n]{1,100}$/;
 
@@ -19,18 +22,46 @@ const ELLIPSIS = '…';
  */
 export function describeFailure(thrown: unknown, isExpected = false, note?: string): string {
   const errors = withCauses(thrown);
-  const pieces = errors.flatMap((error, index) => {
-    const prefix = index === 0 ? '' : '\nCaused by: ';
-    const message = propertyOf(error, 'message');
-    if (typeof message !== 'string') return withCode(prefix, valueText(error), error);
-    if (index === 0 && isExpected && message !== '') return withCode(prefix, message, error);
-    const name = propertyOf(error, 'name');
-    const title = [typeof name === 'string' ? name : '', message].filter(Boolean).join(': ');
-    return [...withCode(prefix, title, error), framesOf(error, title)];
-  });
+  const pieces = errors.flatMap((error, index) =>
+    index === 0 ? describeError('', error, isExpected) : describeError('\nCaused by: ', error),
+  );
+  pieces.push(...describeSuppressed(thrown));
   if (note !== undefined) pieces.push(`\n${note}`);
   return fit(pieces).trim() || 'unknown error';
 }
+
+/** Returns the pieces of one error, which `fit` shortens separately. */
+function describeError(prefix: string, error: unknown, isExpected?: boolean): string[] {
+  const message = propertyOf(error, 'message');
+  if (typeof message !== 'string') return withCode(prefix, valueText(error), error);
+  if (isExpected && message !== '') return withCode(prefix, message, error);
+  const name = propertyOf(error, 'name');
+  const title = [typeof name === 'string' ? name : '', message].filter(Boolean).join(': ');
+  return [...withCode(prefix, title, error), framesOf(error, title)];
+}
+
+/**
+ * Describes the members of any `SuppressedError`: the first error, and then those of the cleanups that followed it. They
+ * do not count as causes, because causes decide how a failure is retried and grouped.
+ */
+export function describeSuppressed(thrown: unknown): string[] {
+  const members: unknown[] = [];
+  for (let error of withCauses(thrown)) {
+    while (hasSuppressed(error) && members.length < CLEANUPS_MAX) {
+      members.unshift(propertyOf(error, 'error'));
+      error = propertyOf(error, 'suppressed');
+      if (!hasSuppressed(error)) members.unshift(error);
+    }
+  }
+  return members
+    .flatMap((error) => withCauses(error, 3))
+    .slice(0, ERRORS_MAX)
+    .flatMap((error) => describeError('\nSuppressed: ', error));
+}
+
+/** An error that a step has restored has its members only in its stack trace. */
+const hasSuppressed = (error: unknown): boolean =>
+  propertyOf(error, 'name') === 'SuppressedError' && propertyOf(error, 'suppressed') !== undefined;
 
 /** Adds an error's code to the first line of its title, as a piece of its own that a long title cannot push out. */
 function withCode(prefix: string, title: string, error: unknown): string[] {
@@ -61,6 +92,8 @@ export function listAggregatedErrors(error: unknown, errorsMax = ERRORS_MAX): un
     propertyOf(errors, index),
   );
 }
+
+export const firstLineOf = (text: string): string => text.split('\n', 1).join('');
 
 /** Reads a property of a thrown value. Returns `undefined` if a getter or proxy throws. */
 export function propertyOf(value: unknown, name: PropertyKey): unknown {
@@ -94,12 +127,16 @@ function valueText(value: unknown): string {
 }
 
 /** Joins the pieces, shortening the longest ones first. A huge message therefore cannot push out a stack or a cause. */
-function fit(pieces: readonly string[]): string {
-  const sizes = pieces.map((piece) => utf8Length(piece));
-  let leftBytes = FAILURE_REASON_BYTES_MAX;
+export function fit(
+  pieces: readonly string[],
+  leftBytes = FAILURE_REASON_BYTES_MAX,
+  measure: (text: string) => number = utf8Length,
+  cut = truncate,
+): string {
+  const sizes = pieces.map((piece) => measure(piece));
   for (const [index, size] of sizes.toSorted((a, b) => a - b).entries()) {
     const shareBytes = Math.floor(leftBytes / (sizes.length - index));
-    if (size > shareBytes) return pieces.map((piece) => truncate(piece, shareBytes)).join('');
+    if (size > shareBytes) return pieces.map((piece) => cut(piece, shareBytes)).join('');
     leftBytes -= size;
   }
   return pieces.join('');

@@ -40,7 +40,15 @@ export async function readOutcomes(
   const { all, failures } = outcomes;
   for await (const page of listChildren(parts, id, step.name)) {
     for (const listed of page) {
-      const { index, result, droppedResult, resultDropped, reason = '', ...child } = listed;
+      const {
+        index,
+        result,
+        droppedResult,
+        resultDropped,
+        reason = '',
+        failure,
+        ...child
+      } = listed;
       if (resultDropped === true && droppedResult === undefined) outcomes.droppedReason ??= reason;
       if (child.state === 'completed') {
         const isMissing = result === undefined && droppedResult !== undefined;
@@ -50,7 +58,7 @@ export async function readOutcomes(
             ? { status: 'fulfilled', value }
             : await settleValidation(validateRestored(validate, value, result));
       } else if (child.state === 'dead' || child.state === 'removed') {
-        const own = { ...step, child, reason };
+        const own = { ...step, child, reason, failure };
         const recorded = recordChildError(own, index);
         const error = restoreChildError(children.topic, children.getMessage(index), own, recorded);
         failures.set(error, recorded);

@@ -2,6 +2,9 @@ import { parseExact, stringifyExact } from '../common/exact-json.ts';
 /** Converts errors to and from their recorded form. A handler sees only restored errors, so every run sees the same. */
 import {
   describeFailure,
+  describeSuppressed,
+  firstLineOf,
+  fit,
   listAggregatedErrors,
   propertyOf,
   withCauses,
@@ -48,10 +51,11 @@ type Wrapped = StepError | { readonly value: unknown };
 /** The priority of a message that does not set one. */
 const PRIORITY_DEFAULT = 4;
 
+const measureJson = (text: string): number => utf8Length(stringifyExact(text));
+
 export function shorten(text: string, bytesMax: number): string {
   let short = text.slice(0, bytesMax);
-  while (utf8Length(stringifyExact(short)) > bytesMax)
-    short = short.slice(0, Math.floor(short.length * 0.9));
+  while (measureJson(short) > bytesMax) short = short.slice(0, Math.floor(short.length * 0.9));
   return short.toWellFormed();
 }
 
@@ -59,17 +63,19 @@ export function shorten(text: string, bytesMax: number): string {
 const CAUSE_LINE_BYTES_MAX = 240;
 const CAUSED_BY = '\nCaused by: ';
 
-/** Appends the first line of each cause to a stack trace, so that the timeline shows the root cause. */
-function appendCauses(stack: string, thrown: unknown): string {
+/** Returns a stack trace that ends with the first line of each cause, so that the timeline shows the root cause. */
+function recordStack(thrown: unknown): string {
+  const stack = propertyOf(thrown, 'stack');
+  // The title is a piece of its own, so that a long message cannot push out the frames.
+  const own = typeof stack === 'string' ? stack.split(/(\n {4}at .*)/s) : [];
   const causes = withCauses(thrown)
     .slice(1)
     .map((cause) => CAUSED_BY + firstLineOf(describeFailure(cause)))
     .map((line) => shorten(line, CAUSE_LINE_BYTES_MAX))
     .join('');
-  return shorten(stack, BYTES_MAX.stack - utf8Length(JSON.stringify(causes))) + causes;
+  const pieces = [...own, ...describeSuppressed(thrown)];
+  return fit(pieces, BYTES_MAX.stack - measureJson(causes), measureJson, shorten) + causes;
 }
-
-export const firstLineOf = (text: string): string => text.split('\n', 1).join('');
 
 function readText(thrown: unknown, part: string, bytesMax: number): string | undefined {
   const text = propertyOf(thrown, part);
@@ -143,7 +149,7 @@ export function recordError(thrown: unknown): StepError {
     message:
       readText(thrown, 'message', BYTES_MAX.message) ??
       shorten(describeFailure(thrown), BYTES_MAX.message),
-    stack: appendCauses(readText(thrown, 'stack', BYTES_MAX.stack) ?? '', thrown),
+    stack: recordStack(thrown),
     ...(Object.keys(data).length > 0 && { data }),
   };
 }
@@ -169,12 +175,12 @@ export function restoreError({ name = 'Error', message, stack = '', data }: Step
 
 /** Describes a failed child. The description includes its ID and its index in a fan-out, which a later redrive would change. */
 export const recordChildError = (
-  { reason = '', child, children }: JobStep,
+  { reason = '', failure, child, children }: JobStep,
   index = children?.failedIndex,
 ): StepError => ({
   name: 'JobFailed',
   message: shorten(reason, BYTES_MAX.message + BYTES_MAX.stack),
-  data: { id: child?.id, index },
+  data: { id: child?.id, index, failure },
 });
 
 /** Returns the index of the child that a fan-out has failed with. */
@@ -197,6 +203,7 @@ export function restoreChildError(
     sequence: Number(id.split('-')[1]),
     state: 'dead',
     removed: true,
+    failure: propertyOf(error.data, 'failure') as JobStep['failure'],
     body: sent.body,
     contentType: sent.contentType ?? JSON_TYPE,
     priority: sent.priority ?? PRIORITY_DEFAULT,

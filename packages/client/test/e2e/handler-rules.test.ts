@@ -48,6 +48,8 @@ const RULES = {
   'fan-out': "A fan-out that is wider than its topic's limit proceeds in parts.",
   'call-many':
     'One step publishes many children once each, and returns their outcomes in order. Children can inherit the context of their parent.',
+  'failure-details':
+    'A failure has a message without frames. Its stack keeps the frames and the first error, which decides nothing.',
   isolation: 'One bad job never fails another.',
   acks: 'A job is acked only if its work ran.',
   leases: "A worker follows the topic's lease, and aborts a handler whose job is gone.",

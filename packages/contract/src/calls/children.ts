@@ -10,6 +10,7 @@ import {
   wholeNumber,
 } from '../schemas/fields.ts';
 import { CHILDREN_MAX, CHILD_RESULTS_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
+import { listedFailureField } from './failure-details.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import { resultDetailFields } from './result-fields.ts';
@@ -29,6 +30,7 @@ const childSchema = object({
     `Present if the child has completed, but the results of its step would have exceeded ${CHILD_RESULTS_BYTES_MAX} bytes. It then counts as failed. It also accompanies \`droppedResult\`, so that the SDKs of release 0.1.0 stop.`,
   ],
   reason: [anyString.exactOptional(), 'Why the child failed.'],
+  failure: listedFailureField,
 });
 
 export const childEndpoints = {

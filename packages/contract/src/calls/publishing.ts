@@ -68,6 +68,7 @@ const recoveredOriginSchema = strictObject({
   deliveries: [wholeNumber(0, EARLIER_DELIVERIES_MAX), 'Number of its earlier deliveries.'],
   firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
   reason: [reasonSchema, 'Reason for the last failure.'],
+  failure: [z.unknown().exactOptional(), 'Ignored, because reads derive it from `reason`.'],
   copy: [z.literal(true).exactOptional(), 'Present if the job is a copy of a dead letter.'],
   death: [
     oneOf(['failures', 'rejected', 'expired', 'overflow']).exactOptional(),

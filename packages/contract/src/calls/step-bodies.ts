@@ -25,6 +25,7 @@ import {
   THROWN_AFTER_BYTES_MAX,
   WAIT_DESCRIPTION_BYTES_MAX,
 } from '../schemas/limits.ts';
+import { listedFailureField } from './failure-details.ts';
 import { stepName, stepState } from './flows.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import {
@@ -346,6 +347,7 @@ export const jobStepSchema = object({
   ],
   children: callChildrenField,
   reason: [anyString.exactOptional(), 'Why the step failed.'],
+  failure: listedFailureField,
   failures: [integer.exactOptional(), 'The `attempt` of the latest failed run of a function.'],
   failedIn: [
     object({ id: anyString, attempt: integer }).exactOptional(),

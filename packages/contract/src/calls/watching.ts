@@ -16,6 +16,7 @@ import {
   RECEIVE_WAIT_MS_MAX,
   WAITS_PER_CALL_MAX,
 } from '../schemas/limits.ts';
+import type { FailureDetails } from './failure-details.ts';
 import type { FlowBody } from './flows.ts';
 import type { PeekedBody } from './messages.ts';
 import { resultDetailFields } from './result-fields.ts';
@@ -32,6 +33,8 @@ export interface JobStatusBody {
   readonly failures: number;
   /** Why the job is dead or removed. */
   readonly reason?: string;
+  /** The `reason`, split into a `message` that you can show to a user and a `stack`. */
+  readonly failure?: FailureDetails;
   readonly progress?: unknown;
   readonly result?: unknown;
   readonly resultTypes?: unknown;
@@ -87,7 +90,7 @@ export const watchingEndpoints = {
     parameters: ['withSteps', ...stream.parameters],
     summary:
       'Streams the state, progress and steps of a job as server-sent events, until the job finishes.',
-    notes: `Each \`change\` event has the job's \`id\`, \`topic\`, \`state\`, \`failures\`, \`progress\`, the counts of its \`children\`, and its [\`steps\`](#list-the-steps-of-a-job). The last one has the state \`completed\` with the \`result\`, or the state \`dead\` or \`removed\` with a \`reason\`. If the job is already gone and the node knows only how it ended, the event has \`partial: true\` and reports no failures, progress, steps or result. ${WATCHING}`,
+    notes: `Each \`change\` event has the job's \`id\`, \`topic\`, \`state\`, \`failures\`, \`progress\`, the counts of its \`children\`, and its [\`steps\`](#list-the-steps-of-a-job). The last one has the state \`completed\` with the \`result\`, or the state \`dead\` or \`removed\` with a \`reason\`, which \`failure\` splits into \`message\` and \`stack\`. If the job is already gone and the node knows only how it ended, the event has \`partial: true\` and reports no failures, progress, steps or result. ${WATCHING}`,
     body: undefined,
     errors: ['unknown-topic', 'unknown-message', 'not-committed-in-time'],
   },

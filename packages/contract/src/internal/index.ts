@@ -48,6 +48,7 @@ export {
   flowSchema,
   publishFlowBodySchema,
 } from '../calls/flows.ts';
+export type { FailureDetails } from '../calls/failure-details.ts';
 export type { Diagnosis } from '../calls/incidents.ts';
 export { type PeekedBody, messagePageSchema, peekedSchema } from '../calls/messages.ts';
 export {

@@ -4,20 +4,20 @@ import { CODE_TAG, toPattern } from './reason-patterns.ts';
 /** A stack frame of V8 or the JVM, or of Firefox or Safari. The SDK may have cut the last frame short. */
 const FRAME = /^\s+(?:at |\.\.\. \d+ |a?t?…$)|^[^\s@]*@\S*:\d+:\d+$/;
 const PYTHON_FRAME = /^[ |]+File "/;
-const TRACEBACK = /^(?:[ +|]+(?:Exception Group )?)?Traceback \(most recent call last\):/;
-const PYTHON_CONTEXT = 'During handling of the above exception';
-const PYTHON_CAUSE = 'The above exception was the direct cause';
+export const TRACEBACK = /^(?:[ +|]+(?:Exception Group )?)?Traceback \(most recent call last\):/;
+export const PYTHON_CONTEXT = 'During handling of the above exception';
+export const PYTHON_CAUSE = 'The above exception was the direct cause';
 /** The last frame of a traceback, or one of the notes that common libraries append to a message. */
 const TRACEBACK_END = /^(?: {2}|DETAIL:|HINT:|CONTEXT:|For more information|\(Background on)/;
-const CAUSE = /^(?:Caused by| +\[cause\]): /;
+export const CAUSE = /^(?:Caused by| +\[cause\]): /;
 /** How `rrmq work` starts a reason. */
-const EXIT = /^(?:exit code \d+|ended by SIG\w+|exceeded --job-timeout): /;
+export const EXIT = /^(?:exit code \d+|ended by SIG\w+|exceeded --job-timeout): /;
 /** An error's class, followed by a message. */
 const TITLE = /^[\w.$]+(?: \[\w+\])?: \S/;
 const AGGREGATE = /^(?:AggregateError|(?:Base)?ExceptionGroup)\b/;
 
 /** Splits a reason into lines without color codes. */
-const toLines = (reason: string): string[] =>
+export const toLines = (reason: string): string[] =>
   reason
     .replaceAll(/\p{Cc}\[[\d;]{0,20}m/gu, '')
     .trim()

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from typing import Literal
 
 from ._common.durations import Duration, to_ms
+from ._common.failure_details import FailureDetails, read_details
+from ._common.json import Json
 from ._common.receipt import Receipt
 
 
@@ -35,11 +37,20 @@ class RrmqError(Exception):
 class JobFailed(Exception):
     """An awaited job or a child job has failed permanently."""
 
-    def __init__(self, topic: str, id: str, reason: str) -> None:
+    # This is JSON, so that a step can record it. A recorded exception can lack it.
+    _failure: Json | None = None
+
+    def __init__(self, topic: str, id: str, reason: str, failure: Json | None = None) -> None:
         super().__init__(topic, id, reason)
         self.topic = topic
         self.id = id
         self.reason = reason
+        self._failure = failure
+
+    @property
+    def failure(self) -> FailureDetails:
+        """The reason, split into a message that you can show to a user and a stack trace."""
+        return read_details(self._failure, self.reason)
 
     def __str__(self) -> str:
         summary = self.reason.partition("\n")[0]

@@ -58,6 +58,7 @@ const EXCLUSIONS: Record<string, (scenario: Scenario) => boolean> = {
     listSettings(each).some((name) => name !== 'maxFailures') ||
     Object.values(each.topics).some(({ consumed }) => consumed === false),
   'It has no node that stores why a result was dropped.': (each) => 'dropped' in each.expect,
+  'It has no node that splits a reason.': (each) => 'failure' in each.expect,
   'It runs one version of a handler.': (each) =>
     listActions(each).some((action) => {
       const worker = 'deploy' in action ? action.deploy : 'start' in action ? action.start : {};

@@ -24,6 +24,10 @@ export interface ErrorSpec {
   readonly scope?: 'key' | 'topic';
   /** `caught` is the error of the enclosing `catch`. */
   readonly cause?: ErrorSpec | 'caught';
+  /** Adds a second line of this many `x` to the message. */
+  readonly padding?: number;
+  /** An earlier error, whose cleanup throws this one. JavaScript wraps both in a `SuppressedError`. */
+  readonly during?: ErrorSpec;
 }
 
 export interface Policy {
@@ -174,6 +178,8 @@ type Value =
     }
   /** Returns whether the reason of the dead job in `onDead` contains this text. */
   | { readonly reasonHas: string }
+  /** Returns the message of the failure of the dead job in `onDead`, or of a caught `JobFailed`. */
+  | { readonly messageOf: 'dead' | 'caught' }
   /** Appends an item to the list that the program returns, in place. */
   | { readonly append: unknown; readonly to: Program }
   /** Returns a string of this many `x`. */

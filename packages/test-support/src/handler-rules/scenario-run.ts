@@ -30,6 +30,10 @@ let runs = 0;
 const mapKeys = (object: object, read: (key: string) => unknown): Record<string, unknown> =>
   Object.fromEntries(Object.keys(object).map((key) => [key, read(key)]));
 
+/** Returns the pattern if the text matches it, so that a mismatch shows the text. */
+const matchPattern = (text = '', pattern = ''): string =>
+  new RegExp(pattern, 's').test(text) ? pattern : text;
+
 const countHoursUntil = (time = ''): number =>
   Math.round((Date.parse(time) - Date.now()) / HOUR_MS);
 
@@ -40,6 +44,7 @@ const isConflictStep = ({ name }: { readonly name: string }): boolean =>
 export interface Observed {
   readonly topic: string;
   readonly reason?: string | undefined;
+  readonly failure?: JobStatus['failure'];
   readonly droppedResult?: JobStatus['droppedResult'];
   readonly steps: readonly {
     readonly name: string;
@@ -59,6 +64,9 @@ export function project(status: Observed, wanted: Status): Record<string, unknow
     job: wanted.job,
     topic: status.topic.slice(status.topic.indexOf('-') + 1),
     reason: status.reason?.includes(reason) === true ? reason : status.reason,
+    failure: mapKeys(wanted.failure ?? {}, (part) =>
+      matchPattern(status.failure?.[part as 'stack'], wanted.failure?.[part as 'stack']),
+    ),
     dropped: status.droppedResult && (status.droppedResult.incidental ? 'incidental' : 'data'),
     steps: mapKeys(wanted.steps ?? {}, (name) => find(name)?.phase ?? 'absent'),
     attempts: mapKeys(wanted.attempts ?? {}, (name) => find(name)?.attempts?.length ?? 0),

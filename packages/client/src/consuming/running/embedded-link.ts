@@ -4,8 +4,9 @@
  */
 import type { ResumeTest } from '../../steps/execution-host.ts';
 
-const QUEUES = Symbol.for('rrmq.embedded-queues.v1');
-const RESUME_TESTS = Symbol.for('rrmq.resume-tests.v1');
+// A top-level call of `Symbol.for` would stay in the web build, where it keeps bundlers from dropping unused code.
+const QUEUES = 'rrmq.embedded-queues.v1';
+const RESUME_TESTS = 'rrmq.resume-tests.v1';
 
 export interface Activity {
   /** Whether a request is under way that must reach the queue before the clock moves. */
@@ -23,32 +24,32 @@ interface Participant {
   prepareJump?(keepsLeases: boolean): Promise<(ms: number) => void>;
 }
 
-/** The entries of the embedded queues, by URL. */
-interface Registries {
-  readonly [QUEUES]?: Map<string, Set<Participant>>;
-  readonly [RESUME_TESTS]?: Map<string, ResumeTest>;
+/** What each registry has for the URL of an embedded queue. */
+interface Entries {
+  readonly [QUEUES]: Set<Participant>;
+  readonly [RESUME_TESTS]: ResumeTest;
 }
 
-const shared = globalThis as Registries;
-
-function findByUrl<Entry>(
-  queues: Map<string, Entry> | undefined,
+function findByUrl<Name extends keyof Entries>(
+  registry: Name,
   urls: readonly string[],
-): Entry | undefined {
+): Entries[Name] | undefined {
+  const shared = globalThis as Record<symbol, Map<string, Entries[Name]> | undefined>;
+  const queues = shared[Symbol.for(registry)];
   return urls
     .map((url) => queues?.get(url.replace('//localhost:', '//127.0.0.1:')))
     .find((each) => each !== undefined);
 }
 
 export const isEmbeddedQueue = (urls: readonly string[]): boolean =>
-  findByUrl(shared[QUEUES], urls) !== undefined;
+  findByUrl(QUEUES, urls) !== undefined;
 
 export const findResumeTest = (urls: readonly string[]): ResumeTest | undefined =>
-  findByUrl(shared[RESUME_TESTS], urls);
+  findByUrl(RESUME_TESTS, urls);
 
 /** Registers with the embedded queue at one of `urls`, if there is one. Returns a function that unregisters. */
 export function joinEmbeddedQueue(urls: readonly string[], participant: Participant): () => void {
-  const participants = findByUrl(shared[QUEUES], urls);
+  const participants = findByUrl(QUEUES, urls);
   participants?.add(participant);
   return () => void participants?.delete(participant);
 }

@@ -118,11 +118,21 @@ class Outage extends Error {
 
 function createError(spec: ErrorSpec | 'caught', caught: unknown): unknown {
   if (spec === 'caught') return caught;
-  const { name, code, delayMs = 0, scope, cause } = spec;
+  const { name, code, delayMs = 0, scope, cause, padding, during } = spec;
+  if (during !== undefined) {
+    // Node.js 20 has no such class, so TypeScript compiles `using` to an error like this one.
+    const { during: _, ...cleanup } = spec;
+    const members = {
+      error: createError(cleanup, caught),
+      suppressed: createError(during, caught),
+    };
+    return Object.assign(new Error('Disposal failed.'), { name: 'SuppressedError' }, members);
+  }
   if (name === 'Snooze') return new Snooze(delayMs, { scope });
   const options = cause && { cause: createError(cause, caught) };
   if (name === 'RetryLater') return new RetryLater(delayMs, undefined, options);
-  const error = new (name === 'Outage' ? Outage : Reject)(`${name} happened.`, options);
+  const details = padding === undefined ? '' : `\n${'x'.repeat(padding)}`;
+  const error = new (name === 'Outage' ? Outage : Reject)(`${name} happened.${details}`, options);
   return Object.assign(error, { name }, code !== undefined && { code });
 }
 
@@ -456,6 +466,8 @@ function run(op: Program, scope: Scope): unknown {
   if ('runs' in op) return worker.count(op.runs);
   if ('field' in op) return Reflect.get(scope.job, op.field);
   if ('reasonHas' in op) return 'death' in scope.job && scope.job.reason.includes(op.reasonHas);
+  if ('messageOf' in op)
+    return ((op.messageOf === 'dead' ? scope.job : scope.caught) as DeadJob).failure.message;
   if ('read' in op) {
     if (op.read === 'idempotencyKey') return worker.shortenKey(scope.step?.idempotencyKey);
     if (op.read === 'customer') return customer.getStore();

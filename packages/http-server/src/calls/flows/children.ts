@@ -6,6 +6,7 @@ import { checkTransfer } from '../../access/transfers.ts';
 import { describeUnreadable } from '../../json/job-text.ts';
 import { type JsonParts, joinItems, resultParts } from '../../json/result-parts.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
+import { splitListedReason } from '../../reasons/failure-details.ts';
 import { quote } from '../../replies/error-text.ts';
 import {
   ErrorReply,
@@ -110,6 +111,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
       ...describeChild(child),
       resultDropped,
       reason,
+      failure: reason === undefined ? undefined : splitListedReason(reason),
       ...describeUnreadable(result),
     });
     texts.push([fields.slice(0, -1), ...resultParts(result), '}']);

@@ -1,8 +1,6 @@
 """Describes exceptions for the failure reason of a job."""
 
-import os
 import re
-import traceback
 from contextlib import suppress
 
 from .._common.contract import FAILURE_REASON_BYTES_MAX
@@ -10,6 +8,7 @@ from .._common.log import log_safely
 from .._common.retry_on import RetryOn
 from .._errors import Reject, RetryLater, RrmqError, Snooze
 from .._messages.codec import encode
+from .tracebacks import format_stack, shorten
 
 # These sizes keep a reason within 4 KiB and the error of a step within 8 KiB.
 SUMMARY_BYTES_MAX = 1000
@@ -27,8 +26,6 @@ CODE_NAMES = ("code", "sqlstate", "pgcode")
 # The delay of a job that needs a higher cluster version.
 OUTDATED_SECONDS = 5.0
 
-_SDK_FOLDER = os.path.dirname(os.path.dirname(__file__)) + os.sep
-
 
 class Outdated(Snooze):
     """Stands for the error `member-outdated`, which is not the job's fault and never counts as a failure."""
@@ -38,28 +35,11 @@ class Outdated(Snooze):
         self.reason = reason
 
 
-def shorten(text: str, bytes_max: int) -> str:
-    text = text[:bytes_max].encode(errors="replace").decode()
-    while len(encode(text)) > bytes_max:
-        text = text[: len(text) * 9 // 10]
-    return text
-
-
 def summarize(error: BaseException) -> str:
     try:
         return shorten(str(error), SUMMARY_BYTES_MAX)
     except Exception:
         return type(error).__name__
-
-
-def format_stack(error: BaseException, bytes_max: int = STACK_BYTES_MAX) -> str:
-    described = traceback.TracebackException.from_exception(error, compact=True)
-    # The cluster keeps only the start of an earlier attempt's reason, which the SDK's frames would fill.
-    frames = described.stack
-    last = max((at for at, each in enumerate(frames) if not each.filename.startswith(_SDK_FOLDER)), default=0)
-    frames[:last] = [each for each in frames[:last] if not each.filename.startswith(_SDK_FOLDER)]
-    # The innermost frames come last, so the end of a long traceback is kept.
-    return shorten("".join(described.format())[::-1], bytes_max)[::-1]
 
 
 def _read_code(error: BaseException) -> str:
@@ -94,19 +74,30 @@ def list_causes(error: BaseException, errors_max: int = ERRORS_MAX) -> list[Base
     return found[1:]
 
 
-def describe(error: BaseException) -> str:
-    """Returns a failure reason. The causes precede the traceback, because a long traceback loses them."""
+def find_context(error: BaseException) -> BaseException | None:
+    """Returns the exception that was being handled when this one was raised, if a traceback would show it.
+
+    It does not count as a cause, because causes decide how a failure is retried and grouped.
+    """
+    return None if error.__suppress_context__ or error.__cause__ is not None else error.__context__
+
+
+def describe(error: BaseException, bytes_max: int = FAILURE_REASON_BYTES_MAX) -> str:
+    """Returns a failure reason. The causes precede the traceback, because a long traceback loses some."""
     is_expected = isinstance(error, Reject | RetryLater)
     name = "" if is_expected else f"{type(error).__name__}: "
     text = _with_code(name + summarize(error), error)
     for cause in list_causes(error):
         title = shorten(f"{type(cause).__name__}: {summarize(cause)}", CAUSE_BYTES_MAX)
         text += f"\nCaused by: {_with_code(title, cause)}"
-    traced = error.__cause__ if is_expected else error
+    traced = error.__cause__ if is_expected and find_context(error) is None else error
     if traced is None:
         return text
-    left_bytes = max(FAILURE_REASON_BYTES_MAX - len(encode(text)), CAUSE_BYTES_MAX)
-    return f"{text}\n{format_stack(traced, min(left_bytes, STACK_BYTES_MAX))}"
+    left_bytes = max(bytes_max - len(encode(text)), CAUSE_BYTES_MAX)
+    stack = format_stack(traced, min(left_bytes, STACK_BYTES_MAX))
+    # An exception that was never raised has no frames, so its traceback would only repeat its message.
+    is_repeat = traced.__traceback__ is None and 'File "' not in stack and not hasattr(traced, "__notes__")
+    return text if is_repeat and find_context(traced) is None else f"{text}\n{stack}"
 
 
 def flatten(error: BaseException) -> list[BaseException]:

@@ -9,13 +9,15 @@ from typing import Any
 from .._common.json import Json
 from .._errors import StepFailed
 from .._messages.codec import encode
-from .failures import CODE_NAMES, format_stack, list_causes, shorten, summarize
+from .failures import CODE_NAMES, STACK_BYTES_MAX, find_context, list_causes, summarize
+from .tracebacks import format_stack, shorten
 
 # These sizes keep the error of a step within 8 KiB. The data includes up to five causes.
 NAME_BYTES_MAX = 100
 DATA_BYTES_MAX = 3900
 CAUSES_BYTES_MAX = 2000
 CAUSE_MESSAGE_BYTES_MAX = 150
+CONTEXT_BYTES_MAX = 400
 # Built-in exceptions keep these attributes outside of their `__dict__`.
 SLOT_NAMES = ("errno", "strerror", "filename", "filename2")
 
@@ -71,14 +73,36 @@ def _dump_links(error: BaseException, left: list[BaseException], bytes_max: int)
     return {**({"cause": causes[0]} if causes else {}), **({"errors": errors} if errors else {})}
 
 
+def _find_first_error(error: BaseException) -> BaseException | None:
+    """Returns the exception whose handling has led to this one, through any number of cleanups."""
+    seen = {id(error)}
+    first = None
+    while (context := find_context(error if first is None else first)) is not None and id(
+        context
+    ) not in seen:
+        seen.add(id(context))
+        first = context
+    return first
+
+
+def _add_context(data: Json, error: BaseException) -> Json:
+    """Adds the first error if it fits, so that the job's reason names it too. Its frames are in the stack."""
+    first = _find_first_error(error)
+    if first is None:
+        return data
+    message = shorten(summarize(first), CAUSE_MESSAGE_BYTES_MAX)
+    larger = {**data, "context": {"message": message, "data": _dump_data(first, CONTEXT_BYTES_MAX, {})}}
+    return larger if len(encode(larger)) <= DATA_BYTES_MAX else data
+
+
 def dump_error(error: BaseException) -> Json:
     causes = list_causes(error)
     links = _dump_links(error, causes, CAUSES_BYTES_MAX // max(len(causes), 2))
     return {
         "name": shorten(type(error).__name__, NAME_BYTES_MAX),
         "message": summarize(error),
-        "stack": format_stack(error),
-        "data": _dump_data(error, DATA_BYTES_MAX, links),
+        "stack": format_stack(error, STACK_BYTES_MAX),
+        "data": _add_context(_dump_data(error, DATA_BYTES_MAX, links), error),
     }
 
 
@@ -129,6 +153,9 @@ def _load(stored: Json, classes: dict[str, list[type]]) -> Exception:
             break
     if "classes" in data and "cause" in data:
         error.__cause__ = _load(data["cause"], classes)
+    if "classes" in data and "context" in data:
+        # The class may be a frozen dataclass.
+        BaseException.__setattr__(error, "__context__", _load(data["context"], classes))
     return error
 
 

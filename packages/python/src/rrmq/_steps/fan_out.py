@@ -85,5 +85,6 @@ class FanOut:
             if child["state"] == "completed":
                 self.results.append(child)
             else:
-                self.results.append(JobFailed(child["topic"], child.get("id") or "", child.get("reason", "")))
+                id, reason = child.get("id") or "", child.get("reason", "")
+                self.results.append(JobFailed(child["topic"], id, reason, child.get("failure")))
         return True

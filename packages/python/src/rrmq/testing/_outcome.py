@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any, Literal
 
+from .._common.failure_details import FailureDetails, read_details
 from .._messages.codec import MessageOptions
 from .._steps.journal import Kind, Phase
 
@@ -68,6 +69,11 @@ class Outcome:
     _child_counts: dict[str, int] = field(repr=False)
     _result: Any = field(repr=False)
     _stored_result: dict[str, Any] = field(repr=False)
+
+    @property
+    def failure(self) -> FailureDetails | None:
+        """The reason, split into a message and a stack trace. Unlike a cluster, this keeps source paths."""
+        return None if self.reason is None else read_details(None, self.reason)
 
     @property
     def output(self) -> list[Any]:

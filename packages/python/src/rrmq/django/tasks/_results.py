@@ -14,7 +14,8 @@ from ..._common.contract import FAILURE_REASON_BYTES_MAX
 from ..._common.durations import parse_timestamp, to_timestamp
 from ..._common.json import Json, require_parsed
 from ..._errors import Reject, RetryLater
-from ..._handlers.failures import describe, shorten
+from ..._handlers.failures import describe
+from ..._handlers.tracebacks import shorten
 from ..._messages.codec import encode
 from ..._messages.stored import StoredMessage
 from ._calls import Call
@@ -81,15 +82,14 @@ def create_result(call: Call, id: str, enqueued_at: datetime | None) -> AnyResul
 def describe_attempt(worker: str, started_at: datetime, error: BaseException) -> str:
     """Returns a failure reason with one more line, for the details that the cluster does not record."""
     kind = type(error.__cause__ or error if isinstance(error, Reject | RetryLater) else error)
-    text = describe(error)
-    title = shorten(_TITLE_END.split(text, maxsplit=1)[0], TITLE_BYTES_MAX)
     # The line has the form of a stack frame, which the cluster ignores when it groups dead letters.
-    head = (
-        f"{title}\n    at worker {worker}, which started at {to_timestamp(started_at)} "
+    line = (
+        f"\n    at worker {worker}, which started at {to_timestamp(started_at)} "
         f"and raised {kind.__module__}.{kind.__qualname__}\n"
     )
-    rest = text[len(title) :].removeprefix("\n")
-    return head + shorten(rest[::-1], FAILURE_REASON_BYTES_MAX - len(encode(head)))[::-1]
+    text = describe(error, FAILURE_REASON_BYTES_MAX - len(encode(line)))
+    title = shorten(_TITLE_END.split(text, maxsplit=1)[0], TITLE_BYTES_MAX)
+    return title + line + text[len(title) :].removeprefix("\n")
 
 
 def parse_failure(reason: str) -> tuple[_Attempt, TaskError]:
