@@ -6,7 +6,7 @@ from contextlib import suppress
 from .._common.contract import FAILURE_REASON_BYTES_MAX
 from .._common.log import log_safely
 from .._common.retry_on import RetryOn
-from .._errors import Reject, RetryLater, RrmqError, Snooze
+from .._errors import Reject, RetryLater, RrmqError, SignalTimeout, Snooze
 from .._messages.codec import encode
 from .tracebacks import format_stack, shorten
 
@@ -90,7 +90,9 @@ def describe(error: BaseException, bytes_max: int = FAILURE_REASON_BYTES_MAX) ->
     for cause in list_causes(error):
         title = shorten(f"{type(cause).__name__}: {summarize(cause)}", CAUSE_BYTES_MAX)
         text += f"\nCaused by: {_with_code(title, cause)}"
-    traced = error.__cause__ if is_expected and find_context(error) is None else error
+    # A signal's timeout is an ordinary outcome of a wait, which is no error in the TypeScript SDK.
+    has_first_error = not isinstance(find_context(error), SignalTimeout | None)
+    traced = error.__cause__ if is_expected and not has_first_error else error
     if traced is None:
         return text
     left_bytes = max(bytes_max - len(encode(text)), CAUSE_BYTES_MAX)
