@@ -20,6 +20,7 @@ import {
   STEP_NAME_BYTES_MAX,
 } from '../schemas/limits.ts';
 import { cascadeFields } from './cascades.ts';
+import { listedFailureField } from './failure-details.ts';
 import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
 import { resultDetailFields } from './result-fields.ts';
 
@@ -161,6 +162,7 @@ const stepFields = {
   ],
   children: callChildrenField,
   reason: [anyString.exactOptional(), 'Why the step is dead or removed.'],
+  failure: listedFailureField,
   blocked: [
     z.literal(true).exactOptional(),
     'Present if the step is dead only because a dependency failed or was removed.',

@@ -20,6 +20,7 @@ import {
 import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { answeredField, includeAnsweredField } from './answered-jobs.ts';
 import { cascadeFields } from './cascades.ts';
+import { failureFields, failureSchema } from './failure-details.ts';
 import { checkMessage, requestFields } from './publishing.ts';
 import { resultDetailFields } from './result-fields.ts';
 import { forgottenStepsField, fromStepField } from './step-bodies.ts';
@@ -95,6 +96,10 @@ export const messageFields = {
         anyString,
         'Reason for the last failure. If the consumer gave none, the cause of death.',
       ],
+      failure: [
+        failureSchema.exactOptional(),
+        'The `reason`, split into a message and a stack trace. An export omits this field.',
+      ],
       copy: [
         z.literal(true).exactOptional(),
         'Present if the message is a copy that `copyDeadTo` made of a dead letter.',
@@ -151,9 +156,15 @@ export const peekedSchema = object({
         kind: z.enum(['nack', 'lease-expired', 'rejected']),
         /** The reason given by the consumer, or an empty string. The failure that a job died of always has a reason. */
         reason: anyString,
+        message: [anyString.exactOptional(), failureFields.message[1]],
+        stack: failureFields.stack,
       }),
     ),
-    'Most recent failures, oldest first.',
+    'Most recent failures, oldest first. Each `reason` is also split into `message` and `stack`, except in an export.',
+  ],
+  failure: [
+    failureSchema.exactOptional(),
+    'Why the job is dead, split into a message and a stack trace. An export omits this field.',
   ],
   firstDeliveredAt: [
     timeSchema.exactOptional(),
