@@ -5,6 +5,7 @@ from ._admin.schedules import AsyncSchedules, Schedule, ScheduleOptions, Schedul
 from ._admin.topics import AsyncTopics, KeyLimits, PurgeResult, Rate, TopicInfo, Topics, TopicSettings
 from ._admin.workers import WorkerInfo
 from ._async import AsyncClient, AsyncTopic, connect_async
+from ._common.failure_details import FailureDetails
 from ._common.receipt import Receipt
 from ._consuming.async_worker import AsyncJob, AsyncPolicySteps, AsyncWorker, run_async
 from ._consuming.batches.job import AsyncBatchJob, BatchJob
@@ -48,6 +49,7 @@ __all__ = [
     "DeadCall",
     "DeadJob",
     "Failure",
+    "FailureDetails",
     "Job",
     "JobFailed",
     "JobFilter",

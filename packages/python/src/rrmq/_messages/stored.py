@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any, Generic, Literal
 
 from .._common.durations import parse_timestamp
+from .._common.failure_details import FailureDetails, read_details
 from .._common.json import Json, require_parsed
 from .codec import Body, Result, TopicCodec
 from .result_reader import list_task_functions, read_result
@@ -28,6 +29,10 @@ class Failure:
     at: datetime
     kind: Literal["nack", "lease-expired", "rejected"]
     reason: str
+    message: str = ""
+    """The part of the reason that you can show to a user."""
+    stack: str | None = None
+    """The rest of the reason. `topic.peek` omits it."""
 
 
 @dataclass(frozen=True)
@@ -80,6 +85,8 @@ class StoredMessage(Generic[Body, Result]):
     """The last 16 failures, oldest first."""
     reason: str | None
     """Why the job is a dead letter."""
+    failure: FailureDetails | None = None
+    """The reason, split into a message that you can show to a user and a stack trace."""
     worker: str | None
     """The name of the worker that completed the job or is running it."""
     published_at: datetime
@@ -129,11 +136,18 @@ def describe_death(message: Json) -> str:
     return str(last.get("reason") or _DEATHS.get(cause, cause))
 
 
+def _parse_failure(fields: Json) -> Failure:
+    details = read_details(fields, fields["reason"])
+    at = parse_timestamp(fields["at"])
+    return Failure(at, fields["kind"], fields["reason"], details.message, details.stack)
+
+
 def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
     def parse_time(text: str | None) -> datetime | None:
         return parse_timestamp(text) if text else None
 
     counts = fields.get("children")
+    reason = describe_death(fields) if fields["state"] == "dead" else None
     return StoredMessage(
         id=fields["id"],
         original_id=fields.get("originalId") or fields["id"],
@@ -148,8 +162,9 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
         deliveries=fields["deliveries"],
         failures=fields["failures"],
         crashes=fields.get("crashes", 0),
-        history=[Failure(parse_timestamp(e["at"]), e["kind"], e["reason"]) for e in fields["history"]],
-        reason=describe_death(fields) if fields["state"] == "dead" else None,
+        history=[_parse_failure(each) for each in fields["history"]],
+        reason=reason,
+        failure=None if reason is None else read_details(fields.get("failure"), reason),
         worker=fields.get("worker"),
         published_at=parse_timestamp(fields["publishedAt"]),
         until=parse_time(fields.get("until")),
