@@ -45,7 +45,9 @@ def _classify(chunk: str) -> Kind:
 
 
 def _cut(text: str, bytes_max: int) -> str:
-    return shorten(text, max(bytes_max - len(encode("…\n")), 0)) + "…\n"
+    """Drops the middle of a text. A frame ends with its function, and many messages with their point."""
+    half_bytes = max(bytes_max - len(encode("…")), 0) // 2
+    return f"{shorten(text, half_bytes)}…{shorten(text[::-1], half_bytes)[::-1]}"
 
 
 def _shorten_frames(frames: list[str], bytes_max: int) -> str:
@@ -94,7 +96,7 @@ def format_stack(error: BaseException, bytes_max: int) -> str:
     frames = described.stack
     last = max((at for at, each in enumerate(frames) if not each.filename.startswith(_SDK_FOLDER)), default=0)
     frames[:last] = [each for each in frames[:last] if not each.filename.startswith(_SDK_FOLDER)]
-    chunks = [each[:bytes_max].encode(errors="replace").decode() for each in described.format()]
+    chunks = [each.encode(errors="replace").decode() for each in described.format()]
     if _measure(chunks) <= bytes_max:
         return "".join(chunks)
     parts = [_Part(kind, list(group)) for kind, group in groupby(chunks, _classify)]
