@@ -58,8 +58,8 @@ export async function readOutcomes(
             ? { status: 'fulfilled', value }
             : await settleValidation(validateRestored(validate, value, result));
       } else if (child.state === 'dead' || child.state === 'removed') {
-        const own = { ...step, child, reason, failure };
-        const recorded = recordChildError(own, index);
+        const own = { ...step, child, reason };
+        const recorded = recordChildError({ ...own, failure }, index);
         const error = restoreChildError(children.topic, children.getMessage(index), own, recorded);
         failures.set(error, recorded);
         all[index] = { status: 'rejected', reason: error };

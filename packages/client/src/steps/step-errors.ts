@@ -175,7 +175,12 @@ export function restoreError({ name = 'Error', message, stack = '', data }: Step
 
 /** Describes a failed child. The description includes its ID and its index in a fan-out, which a later redrive would change. */
 export const recordChildError = (
-  { reason = '', failure, child, children }: JobStep,
+  {
+    reason = '',
+    failure,
+    child,
+    children,
+  }: Omit<JobStep, 'failure'> & { readonly failure?: unknown },
   index = children?.failedIndex,
 ): StepError => ({
   name: 'JobFailed',
@@ -203,7 +208,7 @@ export function restoreChildError(
     sequence: Number(id.split('-')[1]),
     state: 'dead',
     removed: true,
-    failure: propertyOf(error.data, 'failure') as JobStep['failure'],
+    failure: propertyOf(error.data, 'failure') as NonNullable<JobStep['failure']>,
     body: sent.body,
     contentType: sent.contentType ?? JSON_TYPE,
     priority: sent.priority ?? PRIORITY_DEFAULT,
