@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { splitListedReason, splitReason } from '../src/reasons/failure-details.ts';
-import { summarizeReason } from '../src/reasons/reason-summary.ts';
+import { splitListedReason, splitReason } from '../src/failure-text/failure-details.ts';
+import { summarizeReason } from '../src/failure-text/reason-summary.ts';
 
 const V8 = '    at upload (/app/worker.js:3:9)\n    at async file:///app/main.mjs:8:1';
 const PYTHON =

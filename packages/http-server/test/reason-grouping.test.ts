@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
-import { toPattern } from '../src/reasons/reason-patterns.ts';
-import { summarizeReason } from '../src/reasons/reason-summary.ts';
+import { toPattern } from '../src/failure-text/reason-patterns.ts';
+import { summarizeReason } from '../src/failure-text/reason-summary.ts';
 import { JobCalls } from './support/job-calls.ts';
 import { bearerOf } from './support/v1-topic-calls.ts';
 

@@ -217,6 +217,8 @@ export function invalidTopicName(problem: string): RrmqError {
   );
 }
 
+export const firstLineOf = (text: string): string => text.split('\n', 1).join('');
+
 /** Returns an error's message without any hint. OpenSSL errors are reduced to their reason, without source locations. */
 export function reasonOf(error: unknown): string {
   if (error instanceof RrmqError) return error.reason;

@@ -93,8 +93,6 @@ export function listAggregatedErrors(error: unknown, errorsMax = ERRORS_MAX): un
   );
 }
 
-export const firstLineOf = (text: string): string => text.split('\n', 1).join('');
-
 /** Reads a property of a thrown value. Returns `undefined` if a getter or proxy throws. */
 export function propertyOf(value: unknown, name: PropertyKey): unknown {
   try {

@@ -1,9 +1,9 @@
+import { firstLineOf } from '../common/error.ts';
 import { parseExact, stringifyExact } from '../common/exact-json.ts';
 /** Converts errors to and from their recorded form. A handler sees only restored errors, so every run sees the same. */
 import {
   describeFailure,
   describeSuppressed,
-  firstLineOf,
   fit,
   listAggregatedErrors,
   propertyOf,

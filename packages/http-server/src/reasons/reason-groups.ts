@@ -4,11 +4,11 @@ import { SEARCH_BYTES_MAX } from '@rrmq/contract';
 import type { DeadReason } from '@rrmq/contract/internal';
 import type { QueueView, TopicView } from '@rrmq/queue';
 import type { JobId, PeekedMessage } from '@rrmq/queue/internal';
+import { toPattern } from '../failure-text/reason-patterns.ts';
+import { summarizeReason } from '../failure-text/reason-summary.ts';
 import { explainFatalFailure, explainOrigin } from '../json/death-reason.ts';
 import { toJobId } from '../json/job-ids.ts';
 import { type Clocks, timeText } from '../json/message-text.ts';
-import { toPattern } from './reason-patterns.ts';
-import { summarizeReason } from './reason-summary.ts';
 
 /** Returns the reason for the last failure, or an empty string. */
 export const lastReason = (peeked: PeekedMessage): string =>

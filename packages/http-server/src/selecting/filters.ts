@@ -7,11 +7,11 @@ import {
   toLogTime,
   withoutResultTypes,
 } from '@rrmq/queue/internal';
+import { withAnyCode } from '../failure-text/reason-patterns.ts';
+import { withoutFrames } from '../failure-text/reason-summary.ts';
 import { explainFatalFailure } from '../json/death-reason.ts';
 import { idText } from '../json/job-ids.ts';
 import { findCause, findLabel, lastReason } from '../reasons/reason-groups.ts';
-import { withAnyCode } from '../reasons/reason-patterns.ts';
-import { withoutFrames } from '../reasons/reason-summary.ts';
 import { type ErrorReply, invalidParameter } from '../replies/reply.ts';
 import type { Input } from '../request/handler-types.ts';
 import { unescapeJson } from './json-escapes.ts';

@@ -3,10 +3,10 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type Command, type QueueView, commandFeature } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { checkTransfer } from '../../access/transfers.ts';
+import { splitListedReason } from '../../failure-text/failure-details.ts';
 import { describeUnreadable } from '../../json/job-text.ts';
 import { type JsonParts, joinItems, resultParts } from '../../json/result-parts.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
-import { splitListedReason } from '../../reasons/failure-details.ts';
 import { quote } from '../../replies/error-text.ts';
 import {
   ErrorReply,
