@@ -40,7 +40,15 @@ export async function readOutcomes(
   const { all, failures } = outcomes;
   for await (const page of listChildren(parts, id, step.name)) {
     for (const listed of page) {
-      const { index, result, droppedResult, resultDropped, reason = '', ...child } = listed;
+      const {
+        index,
+        result,
+        droppedResult,
+        resultDropped,
+        reason = '',
+        failure,
+        ...child
+      } = listed;
       if (resultDropped === true && droppedResult === undefined) outcomes.droppedReason ??= reason;
       if (child.state === 'completed') {
         const isMissing = result === undefined && droppedResult !== undefined;
@@ -51,7 +59,7 @@ export async function readOutcomes(
             : await settleValidation(validateRestored(validate, value, result));
       } else if (child.state === 'dead' || child.state === 'removed') {
         const own = { ...step, child, reason };
-        const recorded = recordChildError(own, index);
+        const recorded = recordChildError({ ...own, failure }, index);
         const error = restoreChildError(children.topic, children.getMessage(index), own, recorded);
         failures.set(error, recorded);
         all[index] = { status: 'rejected', reason: error };

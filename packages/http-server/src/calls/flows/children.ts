@@ -3,6 +3,7 @@ import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { type Command, type QueueView, commandFeature } from '@rrmq/queue';
 import { forbidden } from '../../access/guard.ts';
 import { checkTransfer } from '../../access/transfers.ts';
+import { splitListedReason } from '../../failure-text/failure-details.ts';
 import { describeUnreadable } from '../../json/job-text.ts';
 import { type JsonParts, joinItems, resultParts } from '../../json/result-parts.ts';
 import { checkFeature } from '../../node/cluster-version.ts';
@@ -110,6 +111,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
       ...describeChild(child),
       resultDropped,
       reason,
+      failure: reason === undefined ? undefined : splitListedReason(reason),
       ...describeUnreadable(result),
     });
     texts.push([fields.slice(0, -1), ...resultParts(result), '}']);
