@@ -4,12 +4,14 @@ import subprocess
 import uuid
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
+from typing import Any
 
 import pytest
 from cluster import Cluster, find_free_ports, until
 
 import rrmq
 from rrmq._tasks.task import declared
+from rrmq._transport.transport import Transport
 
 
 @pytest.fixture(scope="session")
@@ -66,6 +68,23 @@ def target(cluster: Cluster, client: rrmq.Client) -> rrmq.Topic:
 async def async_topic(cluster: Cluster, topic: rrmq.Topic) -> AsyncIterator[rrmq.AsyncTopic]:
     async with rrmq.connect_async(cluster.urls) as client:
         yield client.topic(topic.name)
+
+
+@pytest.fixture
+def streams(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Lists the open event streams."""
+    paths: list[str] = []
+    stream = Transport.stream
+
+    async def track(self: Transport, path: str, feed: Any) -> None:
+        paths.append(path)
+        try:
+            await stream(self, path, feed)
+        finally:
+            paths.remove(path)
+
+    monkeypatch.setattr(Transport, "stream", track)
+    return paths
 
 
 @pytest.fixture

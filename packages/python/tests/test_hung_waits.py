@@ -185,7 +185,7 @@ def forgets_the_jobs_that_have_read_another(story: Story) -> None:
 SCENARIOS: dict[str, Callable[[Story], None]] = {
     **{
         f"reports a final failure to {way}": partial(reports_a_final_failure, way=way)
-        for way in ("call", "call_many", "grandchild", "wait_for", "poll", "output", "pool")
+        for way in ("call", "call_many", "grandchild", "wait_for", "poll", "output", "watch", "pool")
     },
     "reports it with shared slots": lambda story: reports_a_final_failure(
         story, "call", "--max-concurrency", "4"
@@ -196,7 +196,7 @@ SCENARIOS: dict[str, Callable[[Story], None]] = {
     },
     **{
         f"releases a parent in {way} for a retry": partial(releases_the_parent, way=way)
-        for way in ("call", "call_many", "grandchild", "dedup", "poll", "pairs of reads", "output")
+        for way in ("call", "call_many", "grandchild", "dedup", "poll", "pairs of reads", "output", "watch")
     },
     "releases an async parent for a retry": partial(releases_the_parent, way="wait_for", task="async-parent"),
     "keeps the order of the child's key": partial(keeps_the_order_of_a_key, way="call"),

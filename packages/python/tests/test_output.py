@@ -9,15 +9,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from queue import Queue
-from typing import Any
 
 import httpx
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, until
 
 import rrmq
-from rrmq._transport.transport import Transport
-from rrmq._waiting.output_stream import EventParser
+from rrmq._waiting.event_stream import EventParser
 
 JOB = "dedup:chat"
 
@@ -31,23 +29,6 @@ def values(topic: rrmq.Topic) -> Iterator[Queue[object]]:
     topic.publish(1, dedup_id="chat")
     yield values
     values.put(None)
-
-
-@pytest.fixture
-def streams(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """Lists the open event streams."""
-    paths: list[str] = []
-    stream = Transport.stream
-
-    async def track(self: Transport, path: str, feed: Any) -> None:
-        paths.append(path)
-        try:
-            await stream(self, path, feed)
-        finally:
-            paths.remove(path)
-
-    monkeypatch.setattr(Transport, "stream", track)
-    return paths
 
 
 def test_an_event_can_be_split_anywhere() -> None:

@@ -116,9 +116,9 @@ def write_guide(project: Project) -> str:
     files: dict[str, str] = {}
     for name, code in re.findall(r"`(\w+/\w+\.py)`[^\n]*:\n\n```python\n(.*?)```", guide, re.S):
         files[name] = files.get(name, "") + code.replace("http://127.0.0.1:7001", project.url)
-    assert guide.count("```python") == 6 and len(files) == 5
+    assert guide.count("```python") == 7 and len(files) == 6
     for name, code in files.items():
-        project.write(name, re.sub('"(emails|orders)"', repr(project.topic.name), code))
+        project.write(name, re.sub('"(emails|orders|exports)"', repr(project.topic.name), code))
     return guide
 
 

@@ -82,6 +82,10 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
         list(jobs.output(id))
         return jobs.wait_for(id)
 
+    def watch(id: str) -> object:
+        list(jobs.watch(id))
+        return jobs.wait_for(id)
+
     def in_pool(id: str) -> object:
         with ThreadPoolExecutor() as pool:
             return pool.submit(jobs.wait_for, id).result()
@@ -108,6 +112,7 @@ def start(urls: str, topic: str, concurrency: int = 4) -> list[rrmq.Worker]:
             "poll": lambda: poll(publish()),
             "pairs of reads": lambda: poll_in_pairs(publish()),
             "output": lambda: follow(publish()),
+            "watch": lambda: watch(publish()),
             "pool": lambda: in_pool(publish()),
             "behind": lambda: publish() and jobs.publish_and_wait(body, **options),
         }

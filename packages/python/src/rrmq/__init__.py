@@ -26,6 +26,7 @@ from ._tasks.task import AsyncTask, BatchTaskOptions, Task, TopicTaskOptions
 from ._tasks.workers import start_tasks
 from ._transport.transport import ClientOptions
 from ._waiting.output_reader import OutputEvent, OutputOptions, Superseded, Truncated
+from ._waiting.status_reader import JobStatus, WatchOptions
 
 __all__ = [
     "AsyncBatchJob",
@@ -51,6 +52,7 @@ __all__ = [
     "Job",
     "JobFailed",
     "JobFilter",
+    "JobStatus",
     "KeyLimits",
     "Message",
     "MessageOptions",
@@ -84,6 +86,7 @@ __all__ = [
     "TopicTaskOptions",
     "Topics",
     "Truncated",
+    "WatchOptions",
     "Worker",
     "WorkerInfo",
     "WorkerOptions",

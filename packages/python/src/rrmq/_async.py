@@ -40,6 +40,7 @@ from ._tasks.batches import Call
 from ._tasks.task import AsyncTask, BatchTaskOptions, TopicTaskOptions, declare_batch_task
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
+from ._waiting.status_reader import JobStatus, StatusReader, WatchOptions
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -147,6 +148,18 @@ class AsyncTopic(BaseTopic[Body, Result]):
         id = check_id(id, "signal(receipt.id, name, payload)")
         return await await_on(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
+    def watch(self, id: str, **options: Unpack[WatchOptions]) -> AsyncGenerator[JobStatus[Result], None]:
+        """Yields the status of a job now and after each change, until it is completed, dead or removed.
+
+        The watch follows the job through failovers, retries and moves. A job that moves to a dead-letter
+        topic counts as dead. Changes that occur while the loop is busy are combined into the newest status.
+
+        Each watch uses one connection, which leaving the loop or canceling its task releases. If you keep
+        the iterator, call its `aclose` method.
+        """
+        id = check_id(id, "watch(receipt.id)")
+        return StatusReader(self._transport, self._codec, id, options).read_async()
+
     def output(self, id: str, **options: Unpack[OutputOptions]) -> AsyncGenerator[OutputEvent, None]:
         """Yields the values that a job emits, until the job has finished. It reconnects after a failover.
 
@@ -154,7 +167,7 @@ class AsyncTopic(BaseTopic[Body, Result]):
         leaving the loop releases within two seconds. If you keep the iterator, call its `aclose` method.
         """
         id = check_id(id, "output(receipt.id)")
-        return OutputReader(self._sender, self.name, id, options).read_async()
+        return OutputReader(self._transport, self.name, id, options).read_async()
 
     @overload
     def task(self, function: Callable[P, T], /, **options: Unpack[TopicTaskOptions]) -> AsyncTask[P, T]: ...
@@ -276,7 +289,7 @@ def connect_async(urls: str | Sequence[str], **options: Unpack[ClientOptions]) -
 
     Await every method except `client.topic`, `topic.start`, `topic.start_batch`, `job.with_policy`,
     `job.emit`, `job.progress`, `job.report_cost`, `job.publish`, `worker.resume`, `worker.set_concurrency`,
-    and those that settle a job of a batch. Use `async for` with `topic.peek`, `topic.output` and
-    `job.signals`.
+    and those that settle a job of a batch. Use `async for` with `topic.peek`, `topic.watch`,
+    `topic.output` and `job.signals`.
     """
     return AsyncClient(Transport(urls, options))

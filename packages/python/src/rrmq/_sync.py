@@ -40,6 +40,7 @@ from ._tasks.batches import Call
 from ._tasks.task import BatchTaskOptions, Task, TopicTaskOptions, declare_batch_task
 from ._transport.transport import ClientOptions, Transport
 from ._waiting.output_reader import OutputEvent, OutputOptions, OutputReader
+from ._waiting.status_reader import JobStatus, StatusReader, WatchOptions
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -151,6 +152,18 @@ class Topic(BaseTopic[Body, Result]):
         id = self._to_reference(id, "signal(receipt.id, name, payload)")
         return run_blocking(self._signal(id, encode_signal(name, payload, append, dedup_id)))
 
+    def watch(self, id: str, **options: Unpack[WatchOptions]) -> Generator[JobStatus[Result], None, None]:
+        """Yields the status of a job now and after each change, until it is completed, dead or removed.
+
+        The watch follows the job through failovers, retries and moves. A job that moves to a dead-letter
+        topic counts as dead. Changes that occur while the loop is busy are combined into the newest status.
+
+        Each watch uses one connection and one thread, which leaving the loop releases within two seconds.
+        If you keep the iterator, call its `close` method.
+        """
+        id = self._to_reference(id, "watch(receipt.id)")
+        return StatusReader(self._transport, self._codec, id, options).read()
+
     def output(self, id: str, **options: Unpack[OutputOptions]) -> Generator[OutputEvent, None, None]:
         """Yields the values that a job emits, until the job has finished. It reconnects after a failover.
 
@@ -158,7 +171,7 @@ class Topic(BaseTopic[Body, Result]):
         leaving the loop releases within two seconds. If you keep the iterator, call its `close` method.
         """
         id = self._to_reference(id, "output(receipt.id)")
-        return OutputReader(self._sender, self.name, id, options).read()
+        return OutputReader(self._transport, self.name, id, options).read()
 
     @overload
     def task(self, function: Callable[P, T], /, **options: Unpack[TopicTaskOptions]) -> Task[P, T]: ...

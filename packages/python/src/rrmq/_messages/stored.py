@@ -129,11 +129,16 @@ def describe_death(message: Json) -> str:
     return str(last.get("reason") or _DEATHS.get(cause, cause))
 
 
+def parse_child_counts(fields: Json) -> ChildCounts | None:
+    if not (counts := fields.get("children")):
+        return None
+    return ChildCounts(counts["total"], counts["completed"], counts["failed"], counts.get("leftOut", 0))
+
+
 def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
     def parse_time(text: str | None) -> datetime | None:
         return parse_timestamp(text) if text else None
 
-    counts = fields.get("children")
     return StoredMessage(
         id=fields["id"],
         original_id=fields.get("originalId") or fields["id"],
@@ -165,9 +170,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
             )
             for each in fields.get("waitsFor", ())
         ],
-        children=ChildCounts(counts["total"], counts["completed"], counts["failed"], counts.get("leftOut", 0))
-        if counts
-        else None,
+        children=parse_child_counts(fields),
         _fields=fields,
         _codec=codec,
     )

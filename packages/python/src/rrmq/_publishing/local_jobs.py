@@ -13,6 +13,9 @@ class LocalJob(Protocol):
     def describe(self) -> Json:
         """Returns the job in the form of the HTTP API."""
 
+    def list_steps(self) -> list[Json]:
+        """Returns the name, kind, phase and state of each step of a finished job."""
+
     def cancel(self) -> None: ...
 
 

@@ -1,6 +1,7 @@
 """The rules for retries, timeouts and failover. A `Network` does the I/O."""
 
 import copy
+import errno
 import os
 import random
 import re
@@ -9,7 +10,7 @@ import ssl
 import uuid
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext, suppress
-from functools import lru_cache, partial
+from functools import cache, lru_cache, partial
 from time import monotonic
 from typing import Any, Literal, TypedDict, TypeVar
 from urllib.parse import quote, urlencode
@@ -17,6 +18,7 @@ from urllib.parse import quote, urlencode
 from .._common.call_shapes import check_options
 from .._common.durations import Duration, to_ms
 from .._common.json import Json, parse_response
+from .._common.log import log
 from .._errors import RrmqError
 from .._platform.connector import ConnectFailed, Connector
 from .._platform.http import Feed, OnInterim, Request, Response
@@ -124,6 +126,14 @@ def _advise(request: Request, cause: OSError) -> str:
     if isinstance(cause, ConnectFailed) and address.scheme == "http" and _LOOPBACK.fullmatch(address.host):
         return " To start a local server, run `rrmq dev`. The Python guide says how to install that command."
     return ""
+
+
+@cache
+def _warn_of_file_limit() -> None:
+    log.warning(
+        "This process has reached its limit on open files, so new watches and output readers must wait. "
+        "Each of them uses one connection. Raise the limit, for example with `ulimit -n`."
+    )
 
 
 class _Lane:
@@ -303,7 +313,11 @@ class Transport:
             if not response.is_success("text/event-stream"):
                 raise _parse_error(request, response)
         except OSError as cause:
-            nodes.skip(index)
+            # A node is not at fault if this process has too many streams, so other requests stay with it.
+            if getattr(cause.__cause__, "errno", None) == errno.EMFILE:
+                _warn_of_file_limit()
+            else:
+                nodes.skip(index)
             text = f"The event stream failed: {cause!r}.{_advise(request, cause)}"
             raise RrmqError(text, "unreachable", retryable=True) from cause
         except RrmqError as error:

@@ -1,1 +1,1 @@
-"""Follows the output of a job from outside its worker."""
+"""Follows the status and the output of a job from outside its worker."""

@@ -1,30 +1,21 @@
 """The iterators of `topic.output`. Values are parsed, and callbacks run, in the caller's thread or task."""
 
-import asyncio
 import inspect
-import math
-import queue
-import threading
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator
-from contextlib import suppress
+from contextlib import aclosing, closing
 from dataclasses import dataclass
 from datetime import datetime
-from functools import partial
-from time import monotonic
 from typing import Any, TypedDict
 
 from .._common.call_shapes import check_options
-from .._common.durations import Duration, to_ms
+from .._common.durations import Duration
 from .._common.json import parse_value
 from .._common.log import log
 from .._errors import RrmqError
-from .._messages.delivery import current_call, note_wait
-from .._messages.waits import waits
-from .._platform.loop import WAKE_SECONDS, submit
-from .._platform.network import run_blocking
 from .._publishing.local_jobs import refuse_local_job
 from .._transport.transport import Transport
-from .output_stream import Item, OutputStream
+from .output_stream import Events, OutputStream
+from .stream_reader import StreamReader
 
 
 @dataclass(frozen=True)
@@ -80,17 +71,12 @@ class OutputReader:
     def __init__(self, transport: Transport, topic: str, id: str, options: OutputOptions) -> None:
         check_options(options, OutputOptions.__annotations__)
         refuse_local_job(topic, id, "output()", "Read the call's outcome.output")
-        note_wait(topic)
-        timeout = options.get("timeout")
-        self._deadline = math.inf if timeout is None else monotonic() + to_ms(timeout) / 1000
-        self._transport = transport
         self._subject = f'The output of job {id} in topic "{topic}"'
+        self._reader = StreamReader(transport, topic, id, options.get("timeout"), self._subject)
         self._options = options
-        self._target = (topic, id)
         self._skips = options.get("on_superseded") is None
         self._yielded: set[int] = set()
-        self._open = partial(
-            OutputStream,
+        self._stream = OutputStream(
             topic,
             id,
             after=options.get("after"),
@@ -99,52 +85,24 @@ class OutputReader:
         )
 
     def read(self) -> Generator[OutputEvent, None, None]:
-        # Unlike the background loop, a plain thread and this kind of queue also work under gevent.
-        items: queue.Queue[Item] = queue.Queue()
-        stream = self._open(items.put)
-        work = partial(run_blocking, stream.run(self._transport))
-        wait = waits.begin(current_call.get(), self._target)
-        try:
-            threading.Thread(target=work, name="rrmq-output", daemon=True).start()
-            while events := self._take(items):
-                if isinstance(events, Exception):
-                    raise events
+        with closing(self._reader.read(self._stream)) as items:
+            for events in items:
                 for event in self._select(events):
                     if isinstance(event, OutputEvent):
                         yield event
                     else:
                         self._notify(*event)
-        finally:
-            waits.end(wait)
-            # The thread closes its connection at the next event or keep-alive.
-            stream.is_closed = True
 
     async def read_async(self) -> AsyncGenerator[OutputEvent, None]:
-        loop = asyncio.get_running_loop()
-        items: asyncio.Queue[Item] = asyncio.Queue()
-        stream = self._open(lambda item: loop.call_soon_threadsafe(items.put_nowait, item))
-        download, timer = submit(stream.run(self._transport)), None
-        if self._deadline < math.inf:
-            timer = loop.call_later(self._deadline - monotonic(), items.put_nowait, self._create_timeout())
-        wait = waits.begin(current_call.get(), self._target)
-        try:
-            while events := await items.get():
-                if isinstance(events, Exception):
-                    raise events
-                self._check_deadline()
+        async with aclosing(self._reader.read_async(self._stream)) as items:
+            async for events in items:
                 for event in self._select(events):
                     if isinstance(event, OutputEvent):
                         yield event
                     elif inspect.isawaitable(result := self._notify(*event)):
                         await result
-        finally:
-            waits.end(wait)
-            stream.is_closed = True
-            download.cancel()
-            if timer:
-                timer.cancel()
 
-    def _select(self, events: list[tuple[bytes, bytes]]) -> Iterator[OutputEvent | tuple[bytes, bytes]]:
+    def _select(self, events: Events) -> Iterator[OutputEvent | tuple[bytes, bytes]]:
         """Yields the notices, and the values that the caller should get."""
         notices = (data for kind, data in events if self._skips and kind == b"superseded")
         skipped = {parse_value(data)["section"] for data in notices}
@@ -154,20 +112,6 @@ class OutputReader:
             elif (event := _parse_event(data)).section not in skipped:
                 self._yielded.add(event.section)
                 yield event
-
-    def _take(self, items: queue.Queue[Item]) -> Item:
-        while True:
-            self._check_deadline()
-            with suppress(queue.Empty):
-                return items.get(timeout=min(max(self._deadline - monotonic(), 0), WAKE_SECONDS))
-
-    def _check_deadline(self) -> None:
-        if monotonic() >= self._deadline:
-            raise self._create_timeout()
-
-    def _create_timeout(self) -> RrmqError:
-        text = f"{self._subject} did not end in time. The job was not cancelled."
-        return RrmqError(text, "timeout", retryable=True)
 
     def _notify(self, kind: bytes, data: bytes) -> object:
         fields = parse_value(data)

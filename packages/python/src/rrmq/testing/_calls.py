@@ -11,6 +11,9 @@ from ._cluster import read_delay_ms
 from ._outcome import Outcome
 from ._store import format_now
 
+# The `state` of a step summarizes its phase. Every other phase is "failed".
+_STATES = {"pending": "pending", "kept": "completed", "completed": "completed", "timed-out": "completed"}
+
 
 @dataclass
 class TaskCall:
@@ -64,6 +67,13 @@ class RecordedJob:
             "history": [],
         }
         return fields | self._describe_end(self.call.outcome) if self.call.outcome else fields
+
+    def list_steps(self) -> list[Json]:
+        assert self.call.outcome
+        return [
+            {"name": name, "kind": step.kind, "phase": step.phase, "state": _STATES.get(step.phase, "failed")}
+            for name, step in [*self.call.outcome.steps.items(), *self.call.outcome.signals.items()]
+        ]
 
     def cancel(self) -> None:
         if self.call.outcome and self.call.outcome.state == "completed":

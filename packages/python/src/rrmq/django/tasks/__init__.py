@@ -8,11 +8,13 @@ __all__ = [
     "Backend",
     "JobContext",
     "TaskOptions",
+    "awatch",
     "durable",
     "enqueue_on_commit",
     "enqueue_on_commit_of",
     "options",
     "periodic",
+    "watch",
 ]
 
 if TYPE_CHECKING or django.VERSION >= (6, 0):
@@ -22,6 +24,7 @@ if TYPE_CHECKING or django.VERSION >= (6, 0):
     from ._context import JobContext
     from ._durable import durable
     from ._options import options
+    from ._watching import awatch, watch
 else:
     # The import itself must succeed, because Celery and Huey import the module `tasks` of every app.
     def __getattr__(name: str) -> object:
