@@ -141,6 +141,7 @@ def test_a_watch_follows_the_retries_until_the_job_is_dead(
     gate.put(None)
     *_, last = statuses
     assert (last.id, last.state, last.failures) == (id, "dead", 2) and "out of paper" in str(last.reason)
+    assert last.failure and "out of paper" in last.failure.message
     assert last.topic == (target if has_dead_letter_topic else topic).name
 
 

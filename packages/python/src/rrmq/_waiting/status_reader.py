@@ -7,6 +7,7 @@ from typing import Any, Generic, Literal, TypedDict
 
 from .._common.call_shapes import check_options
 from .._common.durations import Duration
+from .._common.failure_details import FailureDetails, read_details
 from .._common.json import Json, parse_response, require_parsed
 from .._messages.codec import Result, TopicCodec
 from .._messages.result_reader import list_task_functions, read_result
@@ -31,6 +32,8 @@ class JobStatus(Generic[Result]):
     failures: int
     reason: str | None
     """Why the job is dead or removed."""
+    failure: FailureDetails | None
+    """The reason, split into a message that you can show to a user and a stack trace."""
     progress: Any
     """The latest value that the handler passed to `job.progress`."""
     children: ChildCounts | None
@@ -122,12 +125,14 @@ def _describe_local_job(topic: str, id: str, *, with_steps: bool) -> Json | None
 
 def _parse_status(fields: Json, codec: TopicCodec) -> JobStatus[Any]:
     has_result = "result" in fields
+    reason = fields.get("reason")
     return JobStatus(
         id=fields["id"],
         topic=fields["topic"],
         state=fields["state"],
         failures=fields["failures"],
-        reason=fields.get("reason"),
+        reason=reason,
+        failure=None if reason is None else read_details(fields.get("failure"), reason),
         progress=require_parsed(fields.get("progress")),
         children=parse_child_counts(fields),
         steps=fields["steps"],
