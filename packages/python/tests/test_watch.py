@@ -246,9 +246,22 @@ def test_a_job_that_ends_between_two_connections_keeps_its_last_progress(
     # A newer job takes the dedup ID.
     assert not topic.publish(2, dedup_id="export").duplicate
     reconnect.put(None)
-    assert [(each.id, each.state, each.progress, each.partial) for each in statuses] == [
-        (id, "completed", 50, True)
-    ]
+    assert [(each.id, each.state, each.progress) for each in statuses] == [(id, "completed", 50)]
+
+
+def test_a_partial_status_keeps_the_last_progress_and_failures(
+    offline: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # A real node sends a partial status only after a job has been gone for a minute.
+    event = b'event: change\ndata: {"id":"1-1","topic":"a","steps":[],%b}\n\n'
+
+    async def stream(_: object, path: str, feed: Any) -> None:
+        feed(event % b'"state":"leased","failures":1,"progress":50')
+        feed(event % b'"state":"completed","failures":0,"partial":true' + b"event: done\ndata: {}\n\n")
+
+    monkeypatch.setattr(type(offline._sender), "stream", stream)
+    *_, last = offline.watch("1-1", timeout=TIMEOUT)
+    assert (last.state, last.partial, last.progress, last.failures) == ("completed", True, 50, 1)
 
 
 async def test_leaving_the_loop_closes_the_stream(
