@@ -142,11 +142,16 @@ def _parse_failure(fields: Json) -> Failure:
     return Failure(at, fields["kind"], fields["reason"], details.message, details.stack)
 
 
+def parse_child_counts(fields: Json) -> ChildCounts | None:
+    if not (counts := fields.get("children")):
+        return None
+    return ChildCounts(counts["total"], counts["completed"], counts["failed"], counts.get("leftOut", 0))
+
+
 def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
     def parse_time(text: str | None) -> datetime | None:
         return parse_timestamp(text) if text else None
 
-    counts = fields.get("children")
     reason = describe_death(fields) if fields["state"] == "dead" else None
     return StoredMessage(
         id=fields["id"],
@@ -180,9 +185,7 @@ def parse_stored(fields: Json, codec: TopicCodec) -> StoredMessage[Any, Any]:
             )
             for each in fields.get("waitsFor", ())
         ],
-        children=ChildCounts(counts["total"], counts["completed"], counts["failed"], counts.get("leftOut", 0))
-        if counts
-        else None,
+        children=parse_child_counts(fields),
         _fields=fields,
         _codec=codec,
     )
