@@ -2,13 +2,13 @@
 
 import asyncio
 from collections.abc import AsyncIterable, Callable
-from functools import cache, partial
+from functools import cache
 from typing import Any
 
 from pydantic import TypeAdapter
 from pydantic_ai import AgentStreamEvent, RunContext
 
-from ._run import ONCE, current_run
+from ._run import current_run
 
 # An event takes about 150 bytes besides its text, so ten a second use up a job's output in 90 minutes.
 JOIN_SECONDS = 0.1
@@ -59,30 +59,23 @@ class TokenJoiner:
 
 
 def _dump(event: AgentStreamEvent) -> dict[str, Any]:
-    # The section of an output event already tells the attempts of a model call apart.
+    # The section of an output event already tells the attempts of a model call apart. A resumed job
+    # recognizes its stored events by their content, so they must not have the time of the current run.
     dumped: dict[str, Any] = _build_adapter().dump_python(
-        event, mode="json", exclude_none=True, exclude={"origin"}
+        event, mode="json", exclude_none=True, exclude={"origin": True, "part": {"timestamp"}}
     )
     return dumped
 
 
-async def _emit_event(event: AgentStreamEvent) -> None:
-    step = current_run.get().step
-    assert step is not None
-    step.emit(_dump(event))
-
-
 async def emit_events(_: RunContext[Any], events: AsyncIterable[AgentStreamEvent]) -> None:
-    """Emits every event in a step, so that a reader gets it once however often the job resumes."""
+    """Emits the events so that a reader gets each one once, however often the job resumes."""
     run = current_run.get(None)
     if run is None or not run.streams:
         return
     if run.step is None:
+        # These events cannot be steps. A resumed run gets a tool's events later than the first run, or never.
         async for event in events:
-            # The results of parallel tools can arrive in any order.
-            call_id = getattr(event, "tool_call_id", None)
-            name = run.name_step(f"{event.event_kind}.{call_id}" if call_id else event.event_kind)
-            await run.run_step(name, ONCE, partial(_emit_event, event))
+            run.job.emit(_dump(event))
         return
     joiner = TokenJoiner(run.step.emit)
     try:
