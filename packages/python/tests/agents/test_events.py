@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import pytest
+from pydantic import BaseModel, Field
 from pydantic_ai import Agent, CustomEvent, ModelRetry, RunContext
 from pydantic_ai.capabilities import Hooks
 from pydantic_ai.models import Model
@@ -64,3 +65,23 @@ def test_parallel_tools_can_end_in_any_order(stage: Stage, provider: Provider, m
     answer_twice(stage, agent, stream=True)
     events = count_events(stage)
     assert (events["function_tool_call"], events["function_tool_result"]) == (8, 8)
+
+
+class Price(BaseModel):
+    amt: int = Field(serialization_alias="cents")
+
+
+@dataclass(kw_only=True)
+class Quoted(CustomEvent):
+    price: Price
+
+
+def test_an_alias_in_an_event_does_not_fail_the_tool(stage: Stage, provider: Provider, model: Model) -> None:
+    agent = Agent(model)
+
+    @agent.tool
+    async def quote(ctx: RunContext[Any]) -> Price:
+        return (await ctx.emit(Quoted(price=Price(amt=5)))).price
+
+    provider.respond = call_tools([("quote", {})])
+    assert answer_twice(stage, agent) == '{"cents":5}'

@@ -40,9 +40,13 @@ class _Codec(durable_exec.DurabilityCodec):
         return TypeAdapter(durable_exec.CallToolResult)
 
     def dump(self, tp: Any, value: Any) -> Any:
-        if tp is durable_exec.CallToolResult:
-            return self._tool_result.dump_python(value, mode="json", by_alias=True)
-        return durable_exec.JSON_CODEC.dump(tp, value)
+        if tp is not durable_exec.CallToolResult:
+            return durable_exec.JSON_CODEC.dump(tp, value)
+        dumped = self._tool_result.dump_python(value, mode="json", by_alias=True)
+        if dumped.get("side_effects"):
+            # The tool's events are loaded into their own classes, which may not accept the aliases.
+            dumped["side_effects"] = durable_exec.JSON_CODEC.dump(tp, value)["side_effects"]
+        return dumped
 
     def load(self, tp: Any, payload: Any) -> Any:
         return durable_exec.JSON_CODEC.load(tp, payload)
@@ -59,7 +63,7 @@ class _Backend(durable_exec.JournalCallableOperationBackend[StepPolicy]):
         config: StepPolicy,
     ) -> object:
         run = current_run.get()
-        # An agent that a tool runs directly is part of that tool's step. Events get their own names.
+        # An agent that a tool runs directly is part of that tool's step. Events are not steps.
         if run.step or isinstance(operation_id, durable_exec.EventStreamHandlerId):
             return await body()
         if isinstance(operation_id, durable_exec.ToolsetCallToolId):
