@@ -46,6 +46,11 @@ async def run_agent(
     is_delegate = bool(outer and outer.step)
     if outer and is_delegate:
         name = f"{outer.prefix}:{name}"  # A tool can delegate to another agent in each of its calls.
-    with Run(job, name, stream, is_delegate).enter(), replay_scope():
-        # Otherwise, an unnamed agent would be named after the parameter of this function.
-        return await agent.run(prompt, **{"infer_name": False, **options})
+    run = Run(job, name, stream, is_delegate)
+    with run.enter(), replay_scope():
+        try:
+            # Otherwise, an unnamed agent would be named after the parameter of this function.
+            return await agent.run(prompt, **{"infer_name": False, **options})
+        except Exception as error:
+            await run.make_final(error)
+            raise

@@ -48,6 +48,7 @@ class Run:
     running_steps: set[StepContext] = field(default_factory=set)
     toolsets: list[Any] = field(default_factory=list)
     """The open toolsets that can be closed during a wait."""
+    step_errors: list[Exception] = field(default_factory=list)
 
     @contextmanager
     def enter(self) -> Iterator[None]:
@@ -89,9 +90,30 @@ class Run:
             finally:
                 self.running_steps.remove(step)
 
-        result = await self.job.with_policy(policy).step_with_context(name, attempt)
+        try:
+            result = await self.job.with_policy(policy).step_with_context(name, attempt)
+        except Exception as error:
+            self.step_errors.append(error)
+            raise
         record_durable_unit(executed=has_run)
         return result
+
+    async def make_final(self, error: Exception) -> None:
+        """Raises an error in a step if a retry of the job would only replay the calls that have led to it.
+
+        The job then becomes a dead letter at once. `Reject` would hide the class that the handler catches.
+        """
+
+        async def fail() -> None:
+            raise error
+
+        # After a further step, a redrive would not repeat the step that has failed.
+        is_from_step = any(each in self.step_errors for each in (error, *getattr(error, "exceptions", ())))
+        if is_non_retryable(error) and not is_from_step and not self.is_delegate:
+            name = self.name_step("failure")
+            # With the guard, a redriven job can leave out the step once a deploy has removed the cause.
+            if await self.job.guard(name):
+                await self.run_step(name, ONCE, fail)
 
 
 current_run: ContextVar[Run] = ContextVar("current_run")
