@@ -36,7 +36,7 @@ const INTERRUPTED = {
   message: 'The call was interrupted, and may already have taken effect.',
 } as const;
 
-type Job = Pick<Parameters<Handler<unknown>>[0], 'emit' | 'step' | 'waitForSignal'>;
+type Job = Pick<Parameters<Handler<unknown>>[0], 'emit' | 'guard' | 'step' | 'waitForSignal'>;
 type Context = Record<string, unknown>;
 type Model = ReturnType<typeof wrapLanguageModel>;
 type ModelParams = Parameters<Model['doStream']>[0];
@@ -103,7 +103,7 @@ export async function runAgent<
     messages.push(...responses);
     steps.push(...(await result.steps));
     const content = await run.requestApprovals(responses);
-    if (content.length === 0) return { output: await result.output, messages, steps };
+    if (content.length === 0) return { output: await run.readOutput(result), messages, steps };
     messages.push({ role: 'tool', content });
   }
 }
@@ -158,6 +158,21 @@ class DurableRun {
         } as Awaited<ReturnType<NonNullable<Settings['prepareCall']>>>;
       },
     };
+  }
+
+  /** A retry of the job would only replay an invalid output, so a step makes the error final. */
+  async readOutput<Value>(result: { output: PromiseLike<Value> }): Promise<Value> {
+    try {
+      return await result.output;
+    } catch (error) {
+      const fail = (): never => {
+        throw error;
+      };
+      const name = `${this.#prefix}:output`;
+      // With the guard, a redriven job can leave out the step once a deploy has changed the schema.
+      await this.#job.guard(name);
+      return this.#job.step(name, fail, { maxFailures: 1 });
+    }
   }
 
   /** Waits for a decision on each call that needs one. All of them are open at the same time. */

@@ -129,6 +129,7 @@ function dieAfterEachStep(job: Job): Parameters<typeof runAgent>[0] {
   return {
     step: step as Job['step'],
     emit: job.emit.bind(job),
+    guard: job.guard.bind(job),
     waitForSignal: job.waitForSignal.bind(job),
   };
 }

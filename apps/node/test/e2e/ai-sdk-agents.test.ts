@@ -128,6 +128,36 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
     );
   });
 
+  describe('invalid structured output', () => {
+    const script = (_: ModelRequest, count: number): Reply => ({
+      tokens: [count === 1 ? '{"refunded":"all"}' : '{"refunded":25}'],
+    });
+
+    it('makes a dead letter at once, and a redrive from the model call asks again', async () => {
+      using mock = await startMockOpenAi(script);
+      const id = await agents.start({ url: mock.url, isStructured: true });
+      await expect(agents.finish(id)).rejects.toThrow('did not match schema');
+      expect(await agents.topic.message(id)).toMatchObject({ state: 'dead', failures: 0 });
+      await agents.redrive(id, { fromStep: 'agent:model-1' });
+      expect(await agents.finish(id)).toMatchObject({ output: { refunded: 25 } });
+    });
+
+    it('is accepted after a change of the schema and a redrive', async () => {
+      using mock = await startMockOpenAi(script);
+      const id = await agents.start({ url: mock.url, isStructured: true });
+      await expect(agents.finish(id)).rejects.toThrow('did not match schema');
+      await agents.topic.change(id, { body: { url: mock.url } });
+      await agents.redrive(id);
+      expect(await agents.finish(id)).toMatchObject({ output: '{"refunded":"all"}' });
+    });
+
+    it('gives the handler its error', async () => {
+      using mock = await startMockOpenAi(script);
+      const id = await agents.start({ url: mock.url, isStructured: true, catches: true });
+      expect(await agents.finish(id)).toEqual({ name: 'AI_NoObjectGeneratedError' });
+    });
+  });
+
   describe('approvals', () => {
     it('are not given by an earlier, a guessed or an invalid signal', async () => {
       const gate = createGate();

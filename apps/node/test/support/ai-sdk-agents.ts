@@ -40,7 +40,8 @@ export async function startAgents() {
     worker: () => worker,
     readStats: async () => (await client.topics.get('agents')).stats,
     start: async (task: object) => (await topic.publish(task)).id,
-    redrive: (id: string) => client.jobs.redrive({ topic: 'agents', ids: [id] }),
+    redrive: (id: string, options: { fromStep?: string } = {}) =>
+      client.jobs.redrive({ topic: 'agents', ids: [id], ...options }),
     finish: (id: string) => topic.waitFor(id, { timeoutMs: PATIENCE_MS }),
     awaitApprovals: (id: string, count = 1) =>
       until(`the job asks for ${count} approvals`, async () => {
