@@ -9,6 +9,8 @@ interface Task {
   readonly url: string;
   readonly api?: 'chat' | 'responses';
   readonly isStructured?: boolean;
+  /** Stands for a deploy that removes the output's schema before a redrive. */
+  readonly dropsSchema?: boolean;
   /** Runs the agent without the adapter, and approves every call. */
   readonly isPlain?: boolean;
   /** Kills the worker whenever it has recorded a step. */
@@ -139,7 +141,8 @@ async function handle(job: Job): Promise<unknown> {
     return {
       output: process.getActiveResourcesInfo().filter((kind) => kind.startsWith('TCP')).length,
     };
-  const agent = createAgent(job.body);
+  const hasNoSchema = job.body.dropsSchema === true && job.redrives > 0;
+  const agent = createAgent(hasNoSchema ? { ...job.body, isStructured: false } : job.body);
   if (job.body.isPlain === true) return { output: await runPlain(agent) };
   try {
     const host = job.body.dies === true ? dieAfterEachStep(job) : job;

@@ -144,9 +144,8 @@ describeWithAiSdk('the AI SDK adapter in examples', () => {
 
     it('is accepted after a change of the schema and a redrive', async () => {
       using mock = await startMockOpenAi(script);
-      const id = await agents.start({ url: mock.url, isStructured: true });
+      const id = await agents.start({ url: mock.url, isStructured: true, dropsSchema: true });
       await expect(agents.finish(id)).rejects.toThrow('did not match schema');
-      await agents.topic.change(id, { body: { url: mock.url } });
       await agents.redrive(id);
       expect(await agents.finish(id)).toMatchObject({ output: '{"refunded":"all"}' });
     });
