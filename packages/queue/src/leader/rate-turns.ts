@@ -5,7 +5,8 @@
  * The topics of one owner wait in a line. The first one keeps its turn until its next job fits, so that small jobs cannot
  * starve a large one. A line has one receive command in flight at a time, because only its result shows what is left.
  *
- * A worker that waits with a watch may be too busy to take its turn. Meanwhile, later topics use what that job leaves.
+ * A worker that waits with a watch may be too busy to take its turn. Meanwhile, later topics use what that job leaves. If
+ * the worker asks for the job too late, its next turn stays open for twice as long as it has needed.
  */
 import type { BatchChoice, NextStart, QueueView, RateTurnsView } from '../views/queue-view.ts';
 import { DueTimers, type DueTimersOptions } from './due-timers.ts';
@@ -16,6 +17,9 @@ import { type BatchTerms, type FillingBatches, NEXT_BATCH } from './filling-batc
  * and the one between the report of a watch and the receive request that follows it.
  */
 export const TURN_GRACE_MS = 500;
+
+/** The longest extension of a turn for a late worker. This bounds how long the others wait if that worker has stopped. */
+export const TURN_EXTENSION_MS_MAX = 60_000;
 
 /** The longest wait of a timer. A forward jump of log time is noticed after this time. */
 const RECHECK_MS = 1000;
@@ -60,6 +64,13 @@ interface Place {
   offeredAt?: number | undefined;
 }
 
+/** A turn that ended before a receive request took it. */
+interface Miss {
+  readonly offeredAt: number;
+  /** How much longer the topic's next turn stays open. This is 0 until a receive request shows that a worker exists. */
+  extensionMs: number;
+}
+
 interface Line {
   readonly owner: string;
   /** The places by topic, starting with the topic whose turn it is. */
@@ -76,6 +87,8 @@ export class RateTurns {
   readonly #lines = new Map<string, Line>();
   readonly #places = new Map<string, Place>();
   readonly #proposing = new Map<string, Line>();
+  /** The latest miss of each topic that has not taken a turn since. */
+  readonly #misses = new Map<string, Miss>();
   /** The lines that the next `run` examines. */
   readonly #marked = new Set<Line>();
   /** The topics that wait for a purge or a cancellation, which can end in an entry that does not change them. */
@@ -108,7 +121,7 @@ export class RateTurns {
     const owner = this.#options.queue.findTurnOwner?.(topic);
     const before = this.#places.get(topic);
     if (before !== undefined && before.line.owner !== owner) this.#remove(topic);
-    if (owner === undefined) return;
+    if (owner === undefined) return void this.#misses.delete(topic);
     const terms = this.#options.findRequest(topic) ?? arriving;
     const place = this.#places.get(topic) ?? (terms && this.#join(owner, terms));
     if (place === undefined) return;
@@ -117,6 +130,14 @@ export class RateTurns {
     // Renewed watches must not let a worker hold a turn that it does not take.
     if (terms !== undefined && place.offer === undefined) endGrace(place);
     this.noteLeft(topic);
+  }
+
+  /** Records that a receive request has arrived, which shows how late a worker is for the turn that it has missed. */
+  noteAsked(topic: string): void {
+    const miss = this.#misses.get(topic);
+    const now = this.#options.group.logTime();
+    if (miss !== undefined && now !== undefined)
+      miss.extensionMs = Math.min(2 * (now - miss.offeredAt), TURN_EXTENSION_MS_MAX);
   }
 
   /** Records that a request of a topic has ended. */
@@ -200,6 +221,7 @@ export class RateTurns {
   clear(): void {
     for (const place of this.#places.values()) endGrace(place);
     this.#timers.stop();
+    this.#misses.clear();
     for (const all of [this.#lines, this.#places, this.#proposing, this.#marked, this.#purging])
       all.clear();
   }
@@ -229,10 +251,18 @@ export class RateTurns {
   }
 
   #startGrace(topic: string, place: Place): void {
-    place.cancelGrace ??= this.#options.timers.after(TURN_GRACE_MS, () => {
+    const { timers } = this.#options;
+    const end = (): void => {
+      const { offeredAt } = place;
+      if (offeredAt !== undefined) this.#misses.set(topic, { offeredAt, extensionMs: 0 });
       this.#remove(topic);
       this.update(topic);
       this.run();
+    };
+    place.cancelGrace ??= timers.after(TURN_GRACE_MS, () => {
+      const { extensionMs = 0 } = this.#misses.get(topic) ?? {};
+      if (place.offeredAt === undefined || extensionMs === 0) end();
+      else place.cancelGrace = timers.after(extensionMs, end);
     });
   }
 
@@ -274,6 +304,7 @@ export class RateTurns {
     line.proposing = topic;
     this.#proposing.set(topic, line);
     if (this.#options.propose(turn)) {
+      this.#misses.delete(topic);
       this.#remove(topic);
       return true;
     }

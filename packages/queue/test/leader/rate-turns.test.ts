@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Settlement } from '@rrmq/queue';
 import * as fc from 'fast-check';
-import { TURN_GRACE_MS } from '../../src/leader/rate-turns.ts';
+import { TURN_EXTENSION_MS_MAX, TURN_GRACE_MS } from '../../src/leader/rate-turns.ts';
 import { bodiesOf } from '../support/machine-world.ts';
 import {
   CALLS,
@@ -42,6 +42,17 @@ const WORKERS: [string, WorkerOptions][] = [
   ['long polls', {}],
   ['watches', { watches: true }],
 ];
+
+/** Plays a worker whose only slot comes free, and then runs another topic's job. Returns whether it got a job of `a`. */
+function askAndStayBusy(world: RateWorld, busyMs: number): boolean {
+  const { leader } = world;
+  const open = leader.receive({ topic: 'a', max: 1, waitMs: 0, sharesSlots: true });
+  while (open.outcome === undefined) world.pass(20);
+  const cancel = leader.receives.watch([{ topic: 'a', max: 1 }], MINUTE_MS, () => undefined);
+  world.pass(busyMs);
+  cancel();
+  return open.outcome.kind === 'received';
+}
 
 describe('the limits of shared rates', () => {
   it.each([
@@ -192,6 +203,36 @@ describe('the turns of topics that share rates', () => {
       world.pass(TURN_GRACE_MS, 10);
       expect(bodiesOf(open)).toEqual(['1']);
     }
+  });
+
+  it.each([
+    ['a large job', { rates: [{ ...TOKENS, limit: 1000, periodMs: 2000, burst: 100 }] }, 900],
+    ['a job under a slow rate', { rate: { limit: 1, periodMs: 1000, burst: 1 } }, 1],
+  ])('start %s whose worker was too busy for its first turn', async (_, rates, tokens) => {
+    const world = await RateWorld.start(rates);
+    world.publish('a', repeat(9, tokens));
+    world.publish('b', repeat(900, 50));
+    world.work('b');
+    world.pass(3000);
+    const served = Array.from({ length: 6 }, () => askAndStayBusy(world, 8100));
+    expect(served.map(Number).join('')).not.toContain('000');
+    expect(world.countIn('b')).toBeGreaterThan(20);
+  });
+
+  it('extend only one turn for a late worker that then stops', async () => {
+    const world = await RateWorld.start({ rate: { limit: 1, periodMs: 1000, burst: 1 } });
+    world.publish('a', [1]);
+    world.publish('b', repeat(900, 1));
+    world.work('b');
+    world.pass(100);
+    expect(askAndStayBusy(world, 2 * MINUTE_MS)).toBe(false);
+    expect(askAndStayBusy(world, TURN_EXTENSION_MS_MAX + 3000)).toBe(false);
+    const before = world.countIn('b');
+    for (let seconds = 0; seconds < 20; seconds += 1) {
+      world.leader.receives.watch([{ topic: 'a', max: 1 }], 1000, () => undefined);
+      world.pass(1000);
+    }
+    expect(world.countIn('b') - before).toBeGreaterThan(12);
   });
 
   it('alternate under a single rate without a unit', async () => {
