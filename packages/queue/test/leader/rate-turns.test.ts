@@ -71,6 +71,16 @@ describe('the limits of shared rates', () => {
       expect(world.countIn(topic)).toBeGreaterThan(0.3 * world.starts.length);
   });
 
+  it('do not repeat the first burst in later periods', async () => {
+    const world = await RateWorld.start();
+    world.publish('a', repeat(900, 200));
+    world.work('a');
+    world.pass(4 * MINUTE_MS);
+    // A provider sees two periods overlap by as much as the latencies of the calls differ.
+    expect(findPeak(world.starts, MINUTE_MS + 500)).toBeLessThanOrEqual(1.02 * TOKENS.limit);
+    expect(sumTokens(world.starts)).toBeGreaterThan(0.97 * 4 * TOKENS.limit);
+  });
+
   it('hold through failovers and repeated reports of estimates that are twice too high', async () => {
     const world = await RateWorld.start();
     for (const [seed, topic] of TOPICS.entries()) {

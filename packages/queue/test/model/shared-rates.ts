@@ -17,18 +17,26 @@ class Ledger {
   charges: Charge[] = [];
   /** What the bucket lacked at `#at`, multiplied by the period. */
   #owed = 0n;
-  #at = 0;
+  #at: number;
 
-  constructor(rate: TopicRate) {
+  constructor(rate: TopicRate, at: number) {
     this.rate = rate;
+    this.#at = at;
   }
 
   passTo(at: number): this {
-    const { limit, periodMs } = this.rate;
-    this.#owe(0, BigInt(this.#at - at) * BigInt(limit));
-    this.#at = at;
-    this.charges = this.charges.filter((each) => each.amount > 0 && at - each.at < periodMs);
-    return this;
+    const { limit, burst, periodMs } = this.rate;
+    for (;;) {
+      const from = this.#at;
+      this.charges = this.charges.filter((each) => each.amount > 0 && from - each.at < periodMs);
+      if (from >= at) return this;
+      this.#at = Math.min(at, ...this.charges.map((each) => each.at + periodMs));
+      this.#owe(0, BigInt(from - this.#at) * BigInt(limit));
+      // Up to the default burst, the bucket holds no more than the window has room for, or else one unit.
+      const room = 10 * (burst - 1) < limit ? Math.max(limit - this.used, 1) : burst;
+      const least = BigInt(burst - room) * BigInt(periodMs);
+      if (this.#owed < least) this.#owed = least;
+    }
   }
 
   /** The whole units in the bucket, which can be negative. */
@@ -123,7 +131,7 @@ export class Quota {
       const ofUnit = before.filter((each) => each.rate.unit === rate.unit);
       const same = ofUnit.find((each) => each.rate.periodMs === rate.periodMs);
       if (same !== undefined) return same.changeTo(rate);
-      const ledger = new Ledger(rate);
+      const ledger = new Ledger(rate, at);
       ledger.charges = structuredClone(ofUnit[0]?.charges ?? []);
       return ledger;
     });

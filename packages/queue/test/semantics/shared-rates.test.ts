@@ -70,6 +70,18 @@ describeRules('the rates of a topic', (start) => {
     expect(t.pass(1).receive()).toEqual(['b']);
   });
 
+  it.each([
+    ['pace the jobs after a full window', 10, 1],
+    ['repeat a burst above the default after a full window', 11, 11],
+  ])('%s', async (_, burst, together) => {
+    const t = await start({ ...OWNER, rates: [{ ...TOKENS, burst }] });
+    t.publish(job('a', 100), ...Array<Text>(30).fill(job('one', 1)));
+    expect(t.receive(30)).toEqual(['a']);
+    expect(t.pass(PERIOD_MS).receive(30)).toHaveLength(together);
+    expect(t.pass(PERIOD_MS / 100).receive(30)).toHaveLength(1);
+    expect(t.pass(PERIOD_MS / 2).receive(30)).toHaveLength(burst);
+  });
+
   it('start a job above the limit when the window is empty', async () => {
     const t = await start(OWNER);
     t.publish(job('a', 1), job('huge', COST_MAX), job('b', 1));

@@ -71,14 +71,37 @@ export function addToWindow(window: Window, periodMs: number, now: number, added
   return window.with(window.length - 1, { at: now, amount });
 }
 
-/** Returns a meter that is up to date at log time `now`. The products can exceed 2^53, so they use `BigInt`. */
-export function updateMeter(meter: Meter, { limit, periodMs }: Rate, now: number): Meter {
+/**
+ * Returns the least that a bucket lacks while its window holds `used`. A bucket that refilled beside a full window would
+ * repeat its burst exactly one period later, and a provider would count both bursts in one period if the first was slower.
+ * A burst above the default is exempt, because its user wants jobs to start together.
+ */
+function findLeastDebt({ limit, burst }: Rate, used: number): number {
+  if (burst > Math.ceil(limit / 10)) return 0;
+  return Math.max(burst - Math.max(limit - used, 1), 0);
+}
+
+/** Refills the bucket until `at`, while the window holds `used`. The products can exceed 2^53, so they use `BigInt`. */
+function refill(meter: Meter, rate: Rate, at: number, used: number): Meter {
+  const gained = BigInt(at - meter.at) * BigInt(rate.limit) + BigInt(meter.refilled);
+  const least = findLeastDebt(rate, used);
+  const debt = Math.max(meter.debt - Number(gained / BigInt(rate.periodMs)), least);
+  const refilled = debt === least ? 0 : Number(gained % BigInt(rate.periodMs));
+  return { version: meter.version, at, debt, refilled, window: meter.window };
+}
+
+/** Returns a meter that is up to date at log time `now`. */
+export function updateMeter(meter: Meter, rate: Rate, now: number): Meter {
   if (now <= meter.at) return meter;
-  const gained = BigInt(now - meter.at) * BigInt(limit) + BigInt(meter.refilled);
-  const debt = Math.max(meter.debt - Number(gained / BigInt(periodMs)), 0);
-  const refilled = debt === 0 ? 0 : Number(gained % BigInt(periodMs));
-  const window = ageWindow(meter.window, periodMs, now);
-  return { version: meter.version, at: now, debt, refilled, window };
+  let updated = meter;
+  let used = sumWindow(meter.window);
+  for (const { at, amount } of meter.window) {
+    if (at + rate.periodMs > now) break;
+    updated = refill(updated, rate, at + rate.periodMs, used);
+    used -= amount;
+  }
+  const window = ageWindow(meter.window, rate.periodMs, now);
+  return { ...refill(updated, rate, now, used), window };
 }
 
 /** Limits the debt, so that no charge keeps the bucket empty for longer than one period. */
