@@ -169,17 +169,19 @@ export class TimeTravel {
 
   #unfinished(
     topics: readonly string[] | undefined,
-    activities: readonly Activity[] = [],
+    activities?: readonly Activity[],
   ): Unfinished[] {
     const { queue } = this.#running;
     return (topics ?? queue.topics()).flatMap((topic) => {
-      const { leased: held = 0, delivered = 0 } = queue.stats(topic) ?? {};
-      const stuck = activities.reduce(
+      const { leased: held = 0, delivered = 0, ready: all = 0 } = queue.stats(topic) ?? {};
+      const stuck = (activities ?? []).reduce(
         (sum, { hung }) => sum + (hung?.topic === topic ? hung.leases : 0),
         0,
       );
       const leased = Math.max(0, held - stuck);
-      const ready = queue.available(topic);
+      // The clock stops at a topic's turn only if a request waits for it, so `advance` must wait for that request.
+      const awaitsRequest = activities !== undefined && all > 0 && this.#running.isOutOfLine(topic);
+      const ready = awaitsRequest ? all : queue.available(topic);
       return ready + leased === 0 ? [] : [{ topic, ready, leased, delivered }];
     });
   }
