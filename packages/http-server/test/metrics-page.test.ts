@@ -46,6 +46,7 @@ async function scrapeEverything(): Promise<[string, Family][]> {
   await node.call('PUT', '/v1/topics/emails/subscriptions/orders', {});
   await node.call('PUT', '/message', { topic: 'orders', message: 'm' });
   await node.call('POST', '/v1/topics/orders/receive', { waitMs: 0 });
+  await node.call('GET', '/message/emails');
   const families = parseExposition((await node.call('GET', '/metrics')).text);
   return [...families].filter(([name]) => name.startsWith('rrmq_'));
 }
