@@ -67,7 +67,7 @@ interface Place {
 /** A turn that ended before a receive request took it. */
 interface Miss {
   readonly offeredAt: number;
-  /** How much longer the topic's next turn stays open. This is 0 until a receive request shows that a worker exists. */
+  /** How much longer the topic's next turn stays open. This is 0 until a worker with shared slots asks for a job. */
   extensionMs: number;
 }
 
@@ -132,7 +132,7 @@ export class RateTurns {
     this.noteLeft(topic);
   }
 
-  /** Records that a receive request has arrived, which shows how late a worker is for the turn that it has missed. */
+  /** Records that a worker with shared slots has asked for a job, which shows how late it is for the turn that it has missed. */
   noteAsked(topic: string): void {
     const miss = this.#misses.get(topic);
     const now = this.#options.group.logTime();

@@ -245,6 +245,20 @@ describe('the turns of topics that share rates', () => {
     expect(world.countIn('b') - before).toBeGreaterThan(12);
   });
 
+  it('do not wait for a client that polls now and then', async () => {
+    const world = await RateWorld.start({ rate: { limit: 4, periodMs: 1000, burst: 1 } });
+    world.publish('a', repeat(9, 1));
+    world.publish('b', repeat(900, 1));
+    world.work('b');
+    world.pass(700);
+    for (let polls = 0; polls < 4; polls += 1) {
+      const before = world.countIn('b');
+      world.leader.receive({ topic: 'a', max: 1, waitMs: 0 });
+      world.pass(5000, 50);
+      expect(world.countIn('b') - before).toBeGreaterThan(12);
+    }
+  });
+
   it('alternate under a single rate without a unit', async () => {
     const world = await RateWorld.start({ rate: { limit: 6, periodMs: MINUTE_MS, burst: 1 } });
     for (const topic of ['a', 'b']) {
