@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it, jest } from '@jest/globals';
 import { Feed } from '../src/calls/watching/feed.ts';
 import { ReadPacer } from '../src/node/read-pacer.ts';
+import { Selection } from '../src/selecting/selection.ts';
 import { EventStream } from '../src/wire/event-stream.ts';
 import { SendBudget } from '../src/wire/slow-clients/send-budget.ts';
 import { EventClient } from './support/event-client.ts';
@@ -196,6 +197,21 @@ it('serves the reads of other groups while a group rests after a slow read', asy
   await until(() => order.length === 3);
   expect(order).toEqual(['first', 'small', 'second']);
   expect(performance.now() - startMs).toBeGreaterThanOrEqual(100);
+});
+
+it.each([
+  ['rests after a slow page of a list', '', true],
+  ['does not rest after a slow batch of a search', '?search=x', false],
+])('%s', async (_, query, rests) => {
+  await using t = await JobCalls.start();
+  using notes = jest.spyOn(ReadPacer.prototype, 'noteRead');
+  using steps = jest.spyOn(Selection.prototype, 'step');
+  steps.mockImplementationOnce(function stepSlowly(this: Selection) {
+    jest.advanceTimersByTime(50);
+    return this.step();
+  });
+  await t.get(`topics/orders/messages${query}`);
+  expect(notes.mock.calls.some(([group, ms]) => group !== undefined && ms >= 50)).toBe(rests);
 });
 
 it('sends the outcomes of other topics while a topic rests after a slow outcome', async () => {

@@ -23,16 +23,24 @@ export type ReadInput = Pick<Input<'getTopic'>, 'query' | 'waitMs'>;
 /**
  * Serves a read-only request with the freshness required by its `consistency` and `minIndex` parameters. If
  * `buildReply` returns `undefined`, the scan is not finished, and `buildReply` is called again in the next event loop
- * iteration.
+ * iteration. See `ReadPacer` for the rest that follows a slow read unless `mayRest` is false.
  */
-export function serveRead(call: Call, input: ReadInput, buildReply: () => MaybeReply): MaybeReply {
+export function serveRead(
+  call: Call,
+  input: ReadInput,
+  buildReply: () => MaybeReply,
+  { mayRest = true } = {},
+): MaybeReply {
   const endsMs = performance.now() + input.waitMs;
+  const read = (): void => {
+    const reply = buildReply();
+    if (reply === undefined) setImmediate(attempt);
+    else respondToRead(call, reply);
+  };
   const attempt = (): undefined =>
-    readState(call, endsMs, () => {
-      const reply = buildReply();
-      if (reply === undefined) setImmediate(attempt);
-      else respondToRead(call, reply);
-    });
+    mayRest
+      ? readState(call, endsMs, read)
+      : call.node.readPacer.run(() => readNow(call, endsMs, read));
   return whenFresh(call, input, attempt);
 }
 
