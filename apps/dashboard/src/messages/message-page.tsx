@@ -7,7 +7,6 @@ import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { Pairs } from '../components/pairs.tsx';
-import { CancelJobDialog } from '../flows/flow-actions.tsx';
 import { formatBytes, formatCount, formatDuration } from '../format.ts';
 import { OutputView } from '../output/output-view.tsx';
 import { noteChange } from '../polling.ts';
@@ -19,6 +18,7 @@ import { StepTimeline } from '../steps/step-timeline.tsx';
 import { BodyView, JsonTree } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
 import { type Action, BulkDialog } from './bulk-dialog.tsx';
+import { CancelJobDialog } from './cancel-job-dialog.tsx';
 import { ChangeActions } from './change-dialog.tsx';
 import { ChildCounts } from './child-counts.tsx';
 import { type Message, runMsOf, stateOf } from './content.ts';
@@ -142,7 +142,7 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
     if (action === 'delete') go(topicHref(name));
     if (action === 'redrive') props.onRedriven();
   };
-  const flowId = findOwnFlow(props);
+  const isDurable = findOwnFlow(props) !== undefined;
   const isLive = !isGone && state !== 'completed' && state !== 'dead';
   return (
     <PageActions>
@@ -168,10 +168,10 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
           onDone={onDone}
         />
       )}
-      {flowId !== undefined && isLive && may('control', name) && (
+      {isDurable && isLive && may('control', name) && (
         <DialogButton
           label="Cancel job"
-          dialog={(onClose) => <CancelJobDialog flowId={flowId} onClose={onClose} />}
+          dialog={(onClose) => <CancelJobDialog topic={name} id={id} onClose={onClose} />}
         />
       )}
       <button onClick={noteChange}>Refresh</button>

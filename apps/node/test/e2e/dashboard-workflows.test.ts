@@ -341,15 +341,35 @@ withBrowser('Schedules, changes, limits and subscriptions in a browser', () => {
     await tab.sees('Deleted topic “hub”');
   });
 
-  it('offers a token with the control scope the actions for one job, but none for the topic', async () => {
-    await v1(url, 'PUT', 'topics/controlled', {});
-    const id = await publish('controlled', { body: 1 });
+  async function createToken(...scopes: string[]): Promise<string> {
     const created = await fetch(`${url}/v1/tokens`, {
       method: 'POST',
       headers: { authorization: `Bearer ${ADMIN}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ name: 'support', scopes: ['control:controlled', 'read:controlled'] }),
+      body: JSON.stringify({ name: 'support', scopes }),
     });
-    const { token } = (await created.json()) as { token: string };
+    return ((await created.json()) as { token: string }).token;
+  }
+
+  it("cancels a job with its child, without a scope on the child's topic", async () => {
+    await Promise.all(['tours', 'seats'].map((topic) => v1(url, 'PUT', `topics/${topic}`, {})));
+    const id = await publish('tours', { body: 1 });
+    const [job] = await receive(url, 'tours', { waitMs: 0 });
+    const steps = [{ name: 'seat', kind: 'call', message: { topic: 'seats', body: 1 } }];
+    await v1(url, 'POST', 'topics/tours/steps', { token: job?.token, steps, suspend: true });
+    const token = await createToken('control:tours', 'read:tours');
+    await using tab = await open(`topics/tours/messages/${id}`, token);
+    await tab.press('Cancel job');
+    await tab.sees('This also deletes 1 child job in topics that your token cannot see.');
+    expect(await tab.accessibilityIssues()).toEqual([]);
+    await tab.confirm('Cancel job');
+    await tab.sees('This job is no longer in its topic.');
+    expect((await v1(url, 'GET', 'topics/seats')).body['stats']).toMatchObject({ ready: 0 });
+  });
+
+  it('offers a token with the control scope the actions for one job, but none for the topic', async () => {
+    await v1(url, 'PUT', 'topics/controlled', {});
+    const id = await publish('controlled', { body: 1 });
+    const token = await createToken('control:controlled', 'read:controlled');
     await using tab = await open('topics/controlled', token);
     await tab.sees(id);
     const offers = tab.page.getByRole('button', { name: /^(Purge|Delete|Reject|Pause|Settings)/ });
