@@ -208,21 +208,25 @@ describe('the counts by job name', () => {
   });
 
   it.each([
-    [['metrics'], false],
-    [['publish:*', 'manage:*'], false],
-    [['metrics', 'read:mails'], false],
-    [['metrics', 'read:orders'], true],
-    [['receive:orders'], true],
-  ])('are visible to the scopes %j: %s', async (scopes, isVisible) => {
-    await using t = await JobCalls.start();
-    await t.publish(NAMED);
-    await t.complete(1);
-    const head = await bearerOf(t.node, ...scopes);
-    const lines = await scrape(t, head);
-    expect(lines).toContain('rrmq_topic_failed_steps_total{topic="orders"} 0');
-    expect(lines.some((line) => line.includes('"ship"'))).toBe(isVisible);
-    const history = await t.get('history?topic=orders', head);
-    expect(JSON.stringify(history).includes('"ship"')).toBe(isVisible);
-    expect(await t.get('history', head)).not.toHaveProperty('names');
-  });
+    [['metrics'], true, false],
+    [['metrics', 'publish:orders'], true, false],
+    [['publish:*', 'manage:*'], false, false],
+    [['publish:orders', 'read:mails'], false, false],
+    [['read:orders'], true, true],
+    [['receive:orders'], true, true],
+  ])(
+    'for the scopes %j are in the metrics: %s, and in the history: %s',
+    async (scopes, isInMetrics, isInHistory) => {
+      await using t = await JobCalls.start();
+      await t.publish(NAMED);
+      await t.complete(1);
+      const head = await bearerOf(t.node, ...scopes);
+      const lines = await scrape(t, head);
+      expect(lines).toContain('rrmq_topic_failed_steps_total{topic="orders"} 0');
+      expect(lines.some((line) => line.includes('"ship"'))).toBe(isInMetrics);
+      const history = await t.get('history?topic=orders', head);
+      expect(JSON.stringify(history).includes('"ship"')).toBe(isInHistory);
+      expect(await t.get('history', head)).not.toHaveProperty('names');
+    },
+  );
 });

@@ -101,7 +101,7 @@ afterAll(() => folder[Symbol.dispose]());
     const peerPorts = cluster.indexes.map((i) => `http://127.0.0.1:${cluster.ports[2 * i + 1]}`);
     const { token } = await call<{ token: string }>('POST', 'tokens', {
       name: 'prometheus',
-      scopes: ['metrics', 'read:orders'],
+      scopes: ['metrics'],
     });
     prometheus = await Prometheus.start([...peerPorts, standby.url], token);
     await createWaitingTopics();
