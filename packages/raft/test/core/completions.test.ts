@@ -75,6 +75,21 @@ describe('Completions', () => {
     expect(fates).toHaveLength(3);
   });
 
+  it('awaits only its own entries, including those that are in doubt', () => {
+    const completions = new Completions<string>();
+    const subscribe = (outcome: Outcome<string>) => {
+      if (outcome.kind === 'unknown') outcome.later?.(() => undefined);
+    };
+    completions.add(logIndex(4), term(2), [subscribe, subscribe]);
+    const entries = [entry(3, 1), entry(4, 2), entry(5, 2)];
+    expect(entries.map((each) => completions.awaits(each))).toEqual([false, true, true]);
+    completions.unknownAfter(logIndex(4));
+    expect(entries.map((each) => completions.awaits(each))).toEqual([false, true, true]);
+    completions.committed(entry(4, 2), 'a');
+    expect(completions.awaits(entry(5, 2))).toBe(true);
+    expect(completions.awaits(entry(5, 3))).toBe(false);
+  });
+
   it('throws instead of reporting the result of an entry that overwrote the proposal', () => {
     const completions = new Completions<string>();
     completions.add(logIndex(4), term(2), watched(1).dones);
