@@ -113,6 +113,17 @@ const JOBS: Record<string, (t: JobCalls, token: string) => Promise<void>> = {
     const resumed = await resume(t, { token });
     await finish(t, String(resumed['token']), 1000, { runMs: 11_000 });
   },
+  async 'a resumption before the end of a backoff'(t, token) {
+    await t.advance(2000);
+    await t.record(token, [{ ...FAILED, attempt: 1, retryInMs: 5000, runMs: 2000 }]);
+    await t.advance(1000);
+    await t.record(token, [], SUSPEND);
+    await t.advance(3000);
+    const resumed = String((await resume(t, { token }))['token']);
+    await t.advance(1000);
+    await runStep(t, resumed, FAILED.name, 1000);
+    await finish(t, resumed, 0);
+  },
   async 'a child'(t, token) {
     await runStep(t, token, 'pack', 2000);
     await waitFor(t, token, CALL);
