@@ -180,9 +180,12 @@ afterAll(() => folder[Symbol.dispose]());
       expect(await labelsOf(withVariables(selector), label)).not.toContain('');
     }
     for (const { expr, legendFormat = '' } of targets) {
-      const [{ metric } = { metric: {} }] = await seriesOf(withVariables(expr));
+      const series = await seriesOf(withVariables(expr));
       const labels = legendFormat.match(/(?<={{)\w+/g) ?? [];
-      expect(Object.keys(metric)).toEqual(expect.arrayContaining(labels));
+      // Prometheus drops the empty label of jobs without a name, and returns series in any order.
+      expect(series.map(({ metric }) => Object.keys(metric))).toContainEqual(
+        expect.arrayContaining(labels),
+      );
     }
   });
 
