@@ -26,8 +26,10 @@ const DJANGO_ATTEMPT = /^ {4}at worker .*, which started at /;
 
 /** The lines that start a stack trace. A line of a message, such as "  at least one item is required", must not match. */
 const FRAMES = [
-  // V8, the JVM and .NET. The SDK or the cluster may have cut the frame short.
-  /^\s+at (?:.*(?::\d+|[/\\]\w.*\.\w|\w\(.*\)$|…$)|\S+ \(|(?:async |new )?\S*\s?$|async \S+ )/,
+  // V8, the JVM and .NET indent by three spaces or more, or by a tab. The SDK or the cluster may have cut the frame short.
+  /^(?: {3,}|\s*\t)at (?!\d)(?:.*(?::\d+|[/\\]\w.*\.\w|\w\(.*\)$|…$)|\S+ \(|(?:async |new )?\S*\s?$|async \S+ )/,
+  // With any other indentation, a frame must name a file and a line.
+  /^\s+at .*\.[a-z]+:\d/,
   /^ {4}(?:at?…?|…)$/,
   // Firefox and Safari.
   /^[\w$./<>* ]*@(?:\S*:\d+:\d+$|\w+:\/\/|\[native code\])/,
@@ -42,7 +44,7 @@ const FRAMES = [
 
 /** A line from the middle of a Python traceback. Its start can be missing. */
 const isInTraceback = (line: string): boolean =>
-  /^[ |]+File "|", line \d+, in /.test(line) ||
+  /^[ |]+File "(?![^"]*"[^,])|", line \d+, in /.test(line) ||
   line.startsWith(PYTHON_CONTEXT) ||
   line.startsWith(PYTHON_CAUSE);
 
