@@ -63,6 +63,16 @@ describe('splitting a reason', () => {
     expect(splitReason(reason).message).toBe(message);
   });
 
+  it.each([
+    [{ stack: `Error: Failed\n${V8}` }, '{"stack":"Error: Failed…'],
+    [{ trace: ['Error: Failed', ...V8.split('\n')] }, '{"trace":["Error: Failed",…'],
+    [{ error: 'Failed', trace: PYTHON.split('\n').slice(1) }, '{"error":"Failed","trace":[…'],
+  ])('moves the frames that a message quotes as JSON to the stack, in case %#', (body, message) => {
+    const text = JSON.stringify(body);
+    const stack = `${text.slice(message.length - 1)}\n${V8}`;
+    expect(splitReason(`${text}\n${V8}`)).toEqual({ message, stack });
+  });
+
   it.each([V8, PYTHON, `Caused by: Error: Declined\n${V8}`])(
     'shows no part of a stack that the cluster has cut at 512 bytes, in case %#',
     (stack) => {

@@ -68,6 +68,9 @@ const HEADINGS = [
 const SOURCE_PATH =
   /(?<![^\s"'`(=[])(?:file:\/\/|[a-z]:)?[/\\][^\s"'`()=[]*\.(?:[cm]?[jt]sx?|py|go|rb|php|rs|sh)\b(?::\d+)*(?![./\\]\w)/gi;
 
+/** The start of a stack trace inside a string literal, as in the JSON of a thrown object or of another service's error. */
+const QUOTED_FRAME = /(?:\\n|["'])(?: {4}at \S| {2}File \\?")/;
+
 /** Returns the number of lines that belong to the message. */
 function countMessageLines(lines: readonly string[], isCut: boolean): number {
   const end = lines.findIndex((line, index) => index > 0 && startsStack(line));
@@ -111,7 +114,12 @@ const PARENT_OF_PROCESS = new RegExp(` failed: ${EXIT.source.slice(1)}`);
 /** Splits a reason. The message is empty only if the reason is. */
 export function splitReason(reason: string): FailureDetails {
   if (reason === '') return { message: '' };
-  const { message, stack } = splitLines(reason);
+  let { message, stack } = splitLines(reason);
+  const quoted = message.search(QUOTED_FRAME);
+  if (quoted !== -1) {
+    stack = `${message.slice(quoted)}\n${stack}`.trimEnd();
+    message = message.slice(0, quoted) + ELLIPSIS;
+  }
   const shown = message.replaceAll(SOURCE_PATH, '[path]').trim();
   return stack === '' ? { message: shown } : { message: shown || NO_MESSAGE, stack };
 }
