@@ -1,5 +1,6 @@
 """The errors of a Django result, as they are read from a failure reason."""
 
+import builtins
 from datetime import datetime, timezone
 
 import pytest
@@ -12,9 +13,10 @@ from rrmq.django.tasks._results import describe_attempt, parse_failure
 
 @pytest.mark.parametrize("second", [rrmq.Reject, OSError])
 def test_a_traceback_keeps_a_group_that_was_the_first_error(second: type[Exception]) -> None:
+    group = vars(builtins)["ExceptionGroup"]  # The type checker assumes Python 3.10, which lacks it.
     with pytest.raises(second) as raised:
         try:
-            raise ExceptionGroup("Some uploads failed", [KeyError(6 * 7)])  # noqa: F821
+            raise group("Some uploads failed", [KeyError(6 * 7)])
         except Exception:
             raise second("Giving up")  # noqa: B904
     _, error = parse_failure(describe_attempt("worker", datetime.now(timezone.utc), raised.value))
