@@ -23,6 +23,10 @@ describe('splitting a reason', () => {
     ['a suppressed error', 'SuppressedError', `Suppressed: Error: First\n${V8}`],
     ['a group', 'ExceptionGroup: All', '  + Exception Group Traceback (most recent call last):'],
     ['several lines', 'Error: Invalid:\n  at least one item\n    at most ten items\n\nFix it.', V8],
+    ['frames with little indentation', 'Failed', '  at Job.Run () [0x00000] in /app/Job.cs:3'],
+    ['a list of times', 'Booked:\n  at 10:30 by Ann\n    at 11:00 by Bob', V8],
+    ['a list of fields', 'Invalid:\n  at email\n  at items[0].price (number expected)', V8],
+    ['a list of files', 'Not imported:\n  File "orders.csv" has no header', PYTHON],
     ['the importers of a module', "Error: Cannot find module 'x'", 'Require stack:\n- /app/a.js'],
     ['a traceback without its start', 'OSError: Failed', 'nd(secret)\n  File "/app/a.py", line 3'],
     ['the output of a process', 'exit code 1: OSError: Failed', PYTHON],
@@ -57,6 +61,16 @@ describe('splitting a reason', () => {
     ],
   ])('finds the message of %s', (_, reason, message) => {
     expect(splitReason(reason).message).toBe(message);
+  });
+
+  it.each([
+    [{ stack: `Error: Failed\n${V8}` }, '{"stack":"Error: Failed…'],
+    [{ trace: ['Error: Failed', ...V8.split('\n')] }, '{"trace":["Error: Failed",…'],
+    [{ error: 'Failed', trace: PYTHON.split('\n').slice(1) }, '{"error":"Failed","trace":[…'],
+  ])('moves the frames that a message quotes as JSON to the stack, in case %#', (body, message) => {
+    const text = JSON.stringify(body);
+    const stack = `${text.slice(message.length - 1)}\n${V8}`;
+    expect(splitReason(`${text}\n${V8}`)).toEqual({ message, stack });
   });
 
   it.each([V8, PYTHON, `Caused by: Error: Declined\n${V8}`])(

@@ -26,8 +26,10 @@ const DJANGO_ATTEMPT = /^ {4}at worker .*, which started at /;
 
 /** The lines that start a stack trace. A line of a message, such as "  at least one item is required", must not match. */
 const FRAMES = [
-  // V8, the JVM and .NET. The SDK or the cluster may have cut the frame short.
-  /^\s+at (?:.*(?::\d+|[/\\]\w.*\.\w|\w\(.*\)$|…$)|\S+ \(|(?:async |new )?\S*\s?$|async \S+ )/,
+  // V8, the JVM and .NET indent by three spaces or more, or by a tab. The SDK or the cluster may have cut the frame short.
+  /^(?: {3,}|\s*\t)at (?!\d)(?:.*(?::\d+|[/\\]\w.*\.\w|\w\(.*\)$|…$)|\S+ \(|(?:async |new )?\S*\s?$|async \S+ )/,
+  // With any other indentation, a frame must name a file and a line.
+  /^\s+at .*\.[a-z]+:\d/,
   /^ {4}(?:at?…?|…)$/,
   // Firefox and Safari.
   /^[\w$./<>* ]*@(?:\S*:\d+:\d+$|\w+:\/\/|\[native code\])/,
@@ -42,7 +44,7 @@ const FRAMES = [
 
 /** A line from the middle of a Python traceback. Its start can be missing. */
 const isInTraceback = (line: string): boolean =>
-  /^[ |]+File "|", line \d+, in /.test(line) ||
+  /^[ |]+File "(?![^"]*"[^,])|", line \d+, in /.test(line) ||
   line.startsWith(PYTHON_CONTEXT) ||
   line.startsWith(PYTHON_CAUSE);
 
@@ -65,6 +67,9 @@ const HEADINGS = [
 /** An absolute path of a source file. Errors about imports have one in the message itself. */
 const SOURCE_PATH =
   /(?<![^\s"'`(=[])(?:file:\/\/|[a-z]:)?[/\\][^\s"'`()=[]*\.(?:[cm]?[jt]sx?|py|go|rb|php|rs|sh)\b(?::\d+)*(?![./\\]\w)/gi;
+
+/** The start of a stack trace inside a string literal, as in the JSON of a thrown object or of another service's error. */
+const QUOTED_FRAME = /(?:\\n|["'])(?: {4}at \S| {2}File \\?")/;
 
 /** Returns the number of lines that belong to the message. */
 function countMessageLines(lines: readonly string[], isCut: boolean): number {
@@ -109,7 +114,12 @@ const PARENT_OF_PROCESS = new RegExp(` failed: ${EXIT.source.slice(1)}`);
 /** Splits a reason. The message is empty only if the reason is. */
 export function splitReason(reason: string): FailureDetails {
   if (reason === '') return { message: '' };
-  const { message, stack } = splitLines(reason);
+  let { message, stack } = splitLines(reason);
+  const quoted = message.search(QUOTED_FRAME);
+  if (quoted !== -1) {
+    stack = `${message.slice(quoted)}\n${stack}`.trimEnd();
+    message = message.slice(0, quoted) + ELLIPSIS;
+  }
   const shown = message.replaceAll(SOURCE_PATH, '[path]').trim();
   return stack === '' ? { message: shown } : { message: shown || NO_MESSAGE, stack };
 }
