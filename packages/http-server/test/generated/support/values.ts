@@ -94,6 +94,7 @@ const STEP_FORMS: readonly (readonly [string, readonly string[]])[] = [
   ['run', ['error', 'retryInMs']],
   ['run', ['error', 'exhausted']],
   ['calls', ['error', 'unrelated']],
+  ['call', ['error', 'answered']],
   ['calls', ['children']],
   ['run', ['started']],
 ];
