@@ -8,7 +8,7 @@ import {
   CHILD_RESULTS_BYTES_MAX,
   DEADLOCK_DELAY_MS,
   INITIAL_BUDGET,
-  LARGE_RESULT_BYTES_MAX,
+  BODY_SIZED_RESULT_BYTES_MAX,
 } from '../src/limits.ts';
 import { findViolations } from './checks/invariants.ts';
 import { Life, type LifeEvent } from './support/life.ts';
@@ -276,9 +276,9 @@ describe('wide calls', () => {
   });
 
   it('drop the first result that exceeds their total', async () => {
-    const fitting = CHILD_RESULTS_BYTES_MAX / LARGE_RESULT_BYTES_MAX;
+    const fitting = CHILD_RESULTS_BYTES_MAX / BODY_SIZED_RESULT_BYTES_MAX;
     const { t } = await startWide(fitting + 1);
-    const result = Buffer.alloc(LARGE_RESULT_BYTES_MAX, '1');
+    const result = Buffer.alloc(BODY_SIZED_RESULT_BYTES_MAX, '1');
     for (const text of t.receive(fitting + 1, { topic: 'u' }))
       t.settle({ action: 'ack', token: t.delivery(text).token, result }, 'u');
     expect(t.flows.step(1, 1)).toMatchObject({

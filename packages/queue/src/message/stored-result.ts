@@ -6,6 +6,8 @@
  *     dropped   | "!" | JSON that explains why the result was dropped |
  *     typed     | "#", or "$" if the types are required | JSON of the types | u8 0 | JSON |
  */
+import { LARGE_RESULT_BYTES_MAX } from '../limits.ts';
+
 const DROPPED_TAG = '!';
 const TYPED_TAG = '#';
 const REQUIRED_TYPES_TAG = '$';
@@ -40,12 +42,9 @@ export const requiresTypes = (stored: Buffer | undefined): boolean =>
 export const isTypedResult = (stored: Buffer | undefined): boolean =>
   hasTag(stored, TYPED_TAG) || requiresTypes(stored);
 
-/** The size of the largest result in a cluster without `bodySizedResults`. */
-const FORMER_RESULT_BYTES_MAX = 1_048_576;
-
 /** Returns whether only a cluster with `bodySizedResults` can read a result. */
 export const isBodySizedResult = (stored: { readonly length: number } | undefined): boolean =>
-  stored !== undefined && stored.length > FORMER_RESULT_BYTES_MAX;
+  stored !== undefined && stored.length > LARGE_RESULT_BYTES_MAX;
 
 /** Returns the JSON of the types of a typed result. */
 export const readResultTypes = (stored: Buffer): Buffer =>

@@ -2,7 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
 import {
   JOB_RESULTS_BYTES_MAX,
-  LARGE_RESULT_BYTES_MAX,
+  BODY_SIZED_RESULT_BYTES_MAX,
   RESULT_BYTES_MAX,
   TYPED_RESULT_BYTES_MAX,
 } from '../../src/limits.ts';
@@ -12,7 +12,7 @@ import { SUSPEND, call, step, withLeasedJob } from '../support/step-updates.ts';
 
 const SMALL = '1'.repeat(RESULT_BYTES_MAX);
 const LARGE = `${SMALL}1`;
-const LARGEST = '1'.repeat(LARGE_RESULT_BYTES_MAX);
+const LARGEST = '1'.repeat(BODY_SIZED_RESULT_BYTES_MAX);
 
 function completeChild(t: Script, name: string, result: string): void {
   t.record('job', [call(name)], SUSPEND);
@@ -76,10 +76,10 @@ describeRules('large results', (start) => {
 
   it('of steps and children share a total until a redrive forgets them', async () => {
     const t = await withLeasedJob(start)();
-    const count = JOB_RESULTS_BYTES_MAX / LARGE_RESULT_BYTES_MAX;
+    const count = JOB_RESULTS_BYTES_MAX / BODY_SIZED_RESULT_BYTES_MAX;
     for (let at = 1; at < count; at += 1) t.record('job', [step(`${at}`, LARGEST)]);
     completeChild(t, 'fits', LARGEST);
-    expect(t.flows.result(1, count)?.length).toBe(LARGE_RESULT_BYTES_MAX);
+    expect(t.flows.result(1, count)?.length).toBe(BODY_SIZED_RESULT_BYTES_MAX);
     expect(t.record('job', [call('never'), step('a', LARGE)])).toEqual({
       ok: false,
       code: 'results-too-large',
