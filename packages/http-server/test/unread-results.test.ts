@@ -10,7 +10,9 @@ function watchReads({ node }: JobCalls): number[] {
   const { machine } = node.group;
   const { flows } = machine;
   const sizes: number[] = [];
-  const note = (stored: Buffer | undefined): void => void (stored && sizes.push(stored.length));
+  const note = (stored: Buffer | undefined): void => {
+    if (stored !== undefined) sizes.push(stored.length);
+  };
   const watched: typeof flows = {
     ...flows,
     result(...step) {

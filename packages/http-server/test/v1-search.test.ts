@@ -104,10 +104,12 @@ describe('a message export', () => {
     expect(headers['content-type']).toBe('application/x-ndjson');
     const lines = text.trimEnd().split('\n');
     // An export omits the fields that are derived from a reason.
-    const listed = (await peek(node, 'state=all')).messages.map(({ failure: _, ...job }) => ({
-      ...job,
-      history: job.history.map(({ at, kind, reason }) => ({ at, kind, reason })),
-    }));
+    const listed = (await peek(node, 'state=all')).messages.map(
+      ({ failure: _failure, ...job }) => ({
+        ...job,
+        history: job.history.map(({ at, kind, reason }) => ({ at, kind, reason })),
+      }),
+    );
     expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject(listed);
     expect(text).not.toContain('"failure"');
     expect(lines[2]).toContain('9007199254740993');

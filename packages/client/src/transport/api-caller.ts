@@ -12,7 +12,7 @@ import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
 import { ValueParser } from '../common/exact-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
-import { HAS_SOCKETS } from '../platform/runtime.ts';
+import { HAS_EMBEDDED_QUEUE, HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallScope } from './call-scope.ts';
@@ -173,7 +173,7 @@ export class ApiCaller {
 
   /** Whether a publish or another request is under way. Receives, settlements and long polls do not count. */
   get isSending(): boolean {
-    return this.#calls > 0 || this.pending.hasPublishes;
+    return HAS_EMBEDDED_QUEUE && (this.#calls > 0 || this.pending.hasPublishes);
   }
 
   /** Sends a request and returns the response body. Used by public methods that make a single request. */

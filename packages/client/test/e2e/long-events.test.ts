@@ -5,7 +5,12 @@ const fed: string[] = [];
 jest.unstable_mockModule('eventsource-parser', () => ({
   createParser(callbacks: Parameters<typeof createParser>[0]) {
     const parser = createParser(callbacks);
-    return { feed: (text: string) => void (fed.push(text), parser.feed(text)) };
+    return {
+      feed(text: string) {
+        fed.push(text);
+        parser.feed(text);
+      },
+    };
   },
 }));
 const { connect } = await import('@rrmq/client');

@@ -25,6 +25,7 @@ import {
   MESSAGES_PER_CALL_MAX,
   TOPIC_NAME_BYTES_MAX,
 } from '../schemas/limits.ts';
+import { failureFields } from './failure-details.ts';
 
 /** A media type, restricted to characters that are valid in an HTTP header. */
 export const contentTypeSchema = z
@@ -68,7 +69,10 @@ const recoveredOriginSchema = strictObject({
   deliveries: [wholeNumber(0, EARLIER_DELIVERIES_MAX), 'Number of its earlier deliveries.'],
   firstDeliveredAt: [timeSchema.exactOptional(), 'Time of the first of those deliveries.'],
   reason: [reasonSchema, 'Reason for the last failure.'],
-  failure: [z.unknown().exactOptional(), 'Ignored, because reads derive it from `reason`.'],
+  failure: [
+    strictObject(failureFields).exactOptional(),
+    'Ignored, because reads derive it from `reason`.',
+  ],
   copy: [z.literal(true).exactOptional(), 'Present if the job is a copy of a dead letter.'],
   death: [
     oneOf(['failures', 'rejected', 'expired', 'overflow']).exactOptional(),
