@@ -101,8 +101,8 @@ export interface HttpServer {
   readonly internal: HttpPort;
   /** Serves the batches that a jump of the clock has made due. Returns when the first batch was or will be due. */
   serveDueBatches(): number;
-  /** Returns whether a topic takes turns for its rates, but has no place in the line because no request waits for its job. */
-  isOutOfLine(topic: string): boolean;
+  /** Returns whether a topic that takes turns for its rates needs a request, either to join the line or to take its turn. */
+  needsRequest(topic: string): boolean;
   /** Number of receive requests waiting for messages. */
   readonly waitingReceives: number;
   /** Number of requests waiting for a message or a flow to finish. */
@@ -188,7 +188,7 @@ export function createHttpServer(options: HttpServerOptions): HttpServer {
     external,
     internal,
     serveDueBatches: () => node.receives.serveDueBatches(),
-    isOutOfLine: (topic) => node.receives.isOutOfLine(topic),
+    needsRequest: (topic) => node.receives.needsRequest(topic),
     get waitingReceives() {
       return node.receives.count;
     },

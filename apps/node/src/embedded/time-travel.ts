@@ -180,7 +180,8 @@ export class TimeTravel {
       );
       const leased = Math.max(0, held - stuck);
       // The clock stops at a topic's turn only if a request waits for it, so `advance` must wait for that request.
-      const awaitsRequest = activities !== undefined && all > 0 && this.#running.isOutOfLine(topic);
+      const awaitsRequest =
+        activities !== undefined && all > 0 && this.#running.needsRequest(topic);
       const ready = awaitsRequest ? all : queue.available(topic);
       return ready + leased === 0 ? [] : [{ topic, ready, leased, delivered }];
     });

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { SharedSlots } from '@rrmq/client';
 import { readyBodies, startConnected } from '@rrmq/test-support/embedded';
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 import * as z from 'zod';
@@ -89,6 +90,33 @@ describe('advance', () => {
       ['e', 3 * MINUTE],
       ['d', 4 * MINUTE],
     ]);
+  });
+
+  it('stops at each turn of a consumer with shared slots', async () => {
+    await using test = await startFrozen();
+    const { client, jobs, queue } = test;
+    const rate = { limit: 100, periodMs: MINUTE, unit: 'tokens', defaultCost: 100 };
+    await client.topics.put('jobs', { rate: [rate] });
+    const minutes = Array.from({ length: 30 }, (_, minute) => minute);
+    for (const minute of minutes) await jobs.publish(minute);
+    jobs.consume(test.record, { slots: new SharedSlots(2) });
+    await queue.advance(HOUR, PATIENT);
+    expect(test.seen).toEqual(minutes.map((minute) => [minute, minute * MINUTE]));
+  });
+
+  it('runs every retry of a key under a rate with a unit', async () => {
+    await using test = await startFrozen();
+    const { client, jobs, queue } = test;
+    const rate = { limit: 100, periodMs: MINUTE, unit: 'tokens', defaultCost: 100 };
+    await client.topics.put('jobs', { rate: [rate], backoff: { initialMs: 2 * MINUTE } });
+    const bodies = Array.from({ length: 12 }, (_, body) => body);
+    for (const body of bodies) await jobs.publish(body, { key: 'k' });
+    jobs.consume(async (job) => {
+      if (job.deliveries === 1) throw new Error('failed');
+      await test.record(job);
+    }, QUIET);
+    await queue.advance(HOUR, PATIENT);
+    expect(test.seen).toEqual(bodies.map((body) => [body, (3 * body + 2) * MINUTE]));
   });
 
   it('expires TTLs and publishes every run to a topic that has no consumer', async () => {

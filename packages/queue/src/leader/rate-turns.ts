@@ -201,6 +201,16 @@ export class RateTurns {
     return owner !== undefined && (this.#lines.get(owner)?.blockedUntil ?? 0) > 0;
   }
 
+  /** Returns whether a topic that takes turns for its rates needs a request, either to join the line or to take its turn. */
+  needsRequest(topic: string): boolean {
+    const place = this.#places.get(topic);
+    if (place !== undefined) return place.offer !== undefined;
+    if (!this.includes(topic)) return false;
+    const { findRequest, group } = this.#options;
+    const terms = findRequest(topic) ?? { topic, max: 1 };
+    return this.#findStart(terms, group.logTime() ?? 0) !== undefined;
+  }
+
   /** Returns how many jobs a topic may start in a turn that waits for a receive request. */
   countOffered(topic: string): number {
     const { offer } = this.#places.get(topic) ?? {};
