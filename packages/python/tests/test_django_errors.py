@@ -23,3 +23,14 @@ def test_a_traceback_keeps_a_group_that_was_the_first_error(second: type[Excepti
     assert "| KeyError: 42\n" in error.traceback
     assert f'\n  |   File "{__file__}", line ' in error.traceback
     assert error.traceback.endswith("Giving up\n")
+
+
+@pytest.mark.parametrize("is_group", [True, False])
+def test_a_traceback_keeps_a_cause_that_was_never_raised(is_group: bool) -> None:
+    member = KeyError(6 * 7)
+    cause = vars(builtins)["ExceptionGroup"]("All", [member]) if is_group else member
+    with pytest.raises(OSError) as raised:
+        raise OSError("Giving up") from cause
+    _, error = parse_failure(describe_attempt("worker", datetime.now(timezone.utc), raised.value))
+    assert "KeyError: 42\n" in error.traceback
+    assert error.traceback.endswith("Giving up\n")

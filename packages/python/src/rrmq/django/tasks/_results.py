@@ -39,7 +39,9 @@ _DEFAULT_REASONS = {
 _ATTEMPT = re.compile(r"\n    at worker (.*), which started at (\S+) and raised (\S+)\n")
 # A title never contains a line like the one above, so an exception's message cannot forge it.
 _TITLE_END = re.compile(r"\n(?:Caused by: |Traceback \(|  \+ Exception Group |    at )")
-_TRACEBACK = re.compile(r"\n(?P<group>  \+ Exception Group )?Traceback \(most recent call last\):")
+_HEADING = re.compile(
+    r"\n(?:(?P<first>Traceback \(most recent call last\):)|During handling of the above|The above exception)"
+)
 
 
 class _Attempt(NamedTuple):
@@ -98,9 +100,10 @@ def parse_failure(reason: str) -> tuple[_Attempt, TaskError]:
         return _Attempt(), TaskError(exception_class_path=FALLBACK_CLASS, traceback=reason)
     worker, started_at, path = match.groups()
     text = f"{reason[: match.start()]}\n{reason[match.end() :]}"
-    # A complete traceback ends with the exception's message, so it needs no title, unless it shows a group.
-    heading = _TRACEBACK.search(text)
-    start = heading.start() + 1 if heading and not heading["group"] and text.endswith("\n") else 0
+    # A complete traceback ends with the exception's message, so it needs no title. The title stays if the
+    # first error has no ordinary heading, because it is a group or was never raised.
+    heading = _HEADING.search(text)
+    start = heading.start() + 1 if heading and heading["first"] and text.endswith("\n") else 0
     error = TaskError(exception_class_path=path, traceback=text[start:])
     return _Attempt(worker, parse_timestamp(started_at)), error
 
