@@ -30,7 +30,8 @@ const SECTIONS = {
   calls: `${BULLMQ} --work awaited round-trip workers --rounds 4 --seconds 1 --warm-up-seconds 3`,
   fleet: 'fleet',
   steps: 'steps --rounds 4',
-  agents: 'agents --nodes 1',
+  agents: 'agents --nodes 1 --warm-up-runs 100 --rounds 4',
+  quota: 'quota --period-seconds 20',
   'fan-out': 'fan-out --children 1000,10000 --rounds 1 --quiet-seconds 2',
   // Celery's chord would take far longer than all other systems together.
   'widest-fan-out': 'fan-out --children 100000 --systems javascript python bullmq --rounds 1',
