@@ -96,7 +96,7 @@ describe('a flow', () => {
 
   it('fails with the step that caused the failure', async () => {
     const id = await publishPair();
-    await work('seq 200000');
+    await work('seq 1500000');
     const { code, err } = await run('flow', 'wait', id);
     expect(code).toBe(1);
     expect(err).toMatch(

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from cluster import Cluster
 from processes import is_alive
-from test_kill_after import Story
+from test_kill_after import Story, count_reasons
 
 import rrmq
 
@@ -42,7 +42,7 @@ def test_a_killed_batch_fails_once_and_only_its_bad_job_dies(
     first, bad, last = story.topic.publish_many(bodies, name="work")
     story.start(f"batch_app:{function}", *flags)
     dead = story.wait_for(bad.id, "dead")
-    assert dead["failures"] == str(dead["history"]).count(limit) == 2
+    assert dead["failures"] == count_reasons(dead, limit) == 2
     assert [story.wait_for(each.id, "completed")["failures"] for each in (first, last)] == [1, 1]
     assert not any(map(is_alive, story.list_starts("hang")))
 

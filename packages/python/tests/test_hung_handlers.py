@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from cluster import TIMEOUT, Cluster
 from processes import is_alive
-from test_kill_after import ENDLESS_SECONDS, Story, play_stories
+from test_kill_after import ENDLESS_SECONDS, Story, count_reasons, play_stories
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="Only Linux lists a process's descendants.")
 
@@ -34,7 +34,7 @@ def probe(story: Story) -> Any:
 
 def assert_timed_out(story: Story, id: str, count: int = 1) -> None:
     dead = story.wait_for(id, "dead")
-    assert dead["failures"] == dead["deliveries"] == str(dead["history"]).count("job timeout of") == count
+    assert dead["failures"] == dead["deliveries"] == count_reasons(dead, "job timeout of") == count
 
 
 def ends_before_the_next_job(story: Story, function: str, task: str, body: str, *flags: str) -> None:

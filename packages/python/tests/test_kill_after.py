@@ -10,6 +10,7 @@ from concurrent.futures import Future
 from functools import partial
 from itertools import takewhile
 from pathlib import Path
+from typing import Any
 
 import pytest
 from cluster import TIMEOUT, Cluster, until
@@ -25,6 +26,10 @@ GRACE_SECONDS = 0.5
 LONG_GRACE_SECONDS = 3
 # No test waits for the end of this grace period.
 ENDLESS_SECONDS = 600
+
+
+def count_reasons(job: Any, text: str) -> int:
+    return sum(each["reason"].count(text) for each in job["history"])
 
 
 class Story(Command):
@@ -122,7 +127,7 @@ def ends_each_attempt(story: Story, *flags: str) -> None:
     for _ in range(3):
         story.wait_for_line(f"was still running {LONG_GRACE_SECONDS} s after it timed out")
     dead = story.wait_for(id, "dead")
-    assert dead["failures"] == str(dead["history"]).count("job timeout of 0.5 s") == 3
+    assert dead["failures"] == count_reasons(dead, "job timeout of 0.5 s") == 3
     assert len(set(story.list_starts("convert"))) >= 3
     (story.folder / "gate").touch()
     assert story.wait_for(neighbor, "completed")["failures"] == 0
@@ -165,7 +170,7 @@ def counts_an_unreported_timeout(story: Story, function: str, task: str, body: s
     story.cluster.api("PATCH", f"topics/{story.topic.name}", leaseMs=ENDLESS_SECONDS * 1000)
     story.run(function)
     dead = story.wait_for(story.enqueue(task, body, max_failures=2), "dead")
-    assert str(dead["history"]).count("job timeout of 0.5 s") == dead["deliveries"] == failures
+    assert count_reasons(dead, "job timeout of 0.5 s") == dead["deliveries"] == failures
     story.process.terminate()
     story.finish(0)
 

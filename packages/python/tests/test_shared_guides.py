@@ -16,6 +16,7 @@ from rrmq.testing import run_handler
 
 # These guides have tests of their own, or show only fragments.
 TESTED_ELSEWHERE = {
+    "agents",
     "django",
     "migrating-from-celery",
     "other-languages",

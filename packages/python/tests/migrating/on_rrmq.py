@@ -245,7 +245,7 @@ def progress(side: RrmqSide) -> object:
 
     rrmq.start_tasks([tasks.name])
     id = report.enqueue().id
-    value = until(lambda: side.cluster.message(tasks.name, id).get("progress"))
+    value = next(each.progress for each in report.watch(id, timeout=TIMEOUT) if each.progress)
     reported.set()
     return value
 
@@ -491,6 +491,7 @@ def count_completed(side: RrmqSide) -> object:
     receipt = chord.enqueue([0, 1, 2])
     get(tasks, receipt)
     children = tasks.message(receipt.id).children
+    assert [each.children for each in tasks.watch(receipt.id, timeout=TIMEOUT)] == [children]
     return children and children.completed
 
 
