@@ -166,6 +166,21 @@ const keyedBacklog: Trial = {
   body: { keys: { byPriority: true } },
 };
 
+const TOKEN_RATE = { rate: { limit: 10, periodMs: 1000, unit: 'tokens', defaultCost: 1 } };
+
+async function shareRates(node: NodeUnderTest): Promise<void> {
+  await node.call('PUT', '/v1/topics/orders', TOKEN_RATE);
+  await node.call('PUT', '/v1/topics/sharer', { rateFrom: 'orders' });
+}
+
+const rateOwnerTrials: Trials = {
+  'invalid-rate-owner': {
+    prepare: (node) => node.call('PUT', '/v1/topics/unlimited', {}),
+    body: { rateFrom: 'unlimited' },
+  },
+  'rate-in-use': { prepare: shareRates, body: { rate: null } },
+};
+
 const paused: Trial = {
   prepare: (node) =>
     node.call('POST', '/v1/topics/orders/pause', { publishing: true, receiving: true }),
@@ -346,6 +361,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   patchTopic: {
     'member-outdated': { prepare: outdated, body: { concurrency: 2 } },
     'keyed-backlog': keyedBacklog,
+    ...rateOwnerTrials,
   },
   patchMessage: {
     'unknown-message': { params: { id: '1-99' } },
@@ -391,6 +407,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     'member-outdated': { prepare: outdated, body: { concurrency: 2 } },
     'topic-exists': { headers: { 'If-None-Match': '*' } },
     'keyed-backlog': keyedBacklog,
+    ...rateOwnerTrials,
     'disk-full': { withoutTopic: true, prepare: behaves('disk-full') },
   },
   purgeTopic: {
@@ -403,7 +420,9 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
       },
     },
   },
+  deleteTopic: { 'rate-in-use': { prepare: shareRates } },
   publishMessages: {
+    'cost-above-limit': { prepare: shareRates, body: { body: 1, cost: { tokens: 11 } } },
     'unsupported-media-type': common['unsupported-media-type'] ?? {},
     paused,
     'producer-sequence-gap': { headers: producer(1, 2) },
