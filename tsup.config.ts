@@ -1,5 +1,5 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { cp, readFile, writeFile } from 'node:fs/promises';
+import { cpSync, existsSync, readFileSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import { defineConfig, type Options } from 'tsup';
 import { computedFiles, sourceFiles } from './scripts/packing/esbuild-plugins.ts';
 import { licenseNotices } from './scripts/packing/license-notices.ts';
@@ -101,7 +101,8 @@ const compiledProgram: Options = {
     ].join('\n'),
   },
   esbuildPlugins: [{ name: 'locate LMDB', setup: locateLmdb }, licenseNotices],
-  onSuccess: () => cp('node_modules/@rrmq/dashboard/dist', 'dist/ui', { recursive: true }),
+  onSuccess: async () =>
+    cpSync('node_modules/@rrmq/dashboard/dist', 'dist/ui', { recursive: true }),
 };
 
 /** Builds the dashboard as one script and one style sheet, so an open page keeps working if its node dies. */
@@ -117,7 +118,7 @@ const page: Options = {
   esbuildOptions(options) {
     options.conditions = ['@rrmq/source']; // Lets esbuild drop the contract's unused files, and zod with them.
   },
-  onSuccess: () => cp('src/index.html', 'dist/index.html'),
+  onSuccess: async () => cpSync('src/index.html', 'dist/index.html'),
 };
 
 /** Makes LMDB's bundled JavaScript find its native binary, which stays in the installed package. */
