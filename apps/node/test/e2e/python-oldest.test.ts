@@ -8,13 +8,14 @@ if (OLDEST === undefined)
 
 /** The test files that depend most on the versions of Python and Django. The whole suite would take too long. */
 const VERSION_SENSITIVE = [
+  // This comes first, because once Django is configured, its connection handler keeps a caller's frames in a cycle.
+  'memory',
   'async_steps',
   'connections',
   'context',
   'django',
   'guest',
   'library_internals',
-  'memory',
   'publishing',
   'rows',
   'schemas',
