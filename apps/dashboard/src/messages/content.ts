@@ -98,13 +98,20 @@ export async function checkUnedited(topic: string, known: Message, signal: Abort
   );
 }
 
-/** Formats a message as a line of an export. */
+/** Formats a message as a line of an export, which omits the fields that reads derive from a reason. */
 export function exportLineOf(
   { bodyText, resultText, progressText, ...fields }: Message,
   topic: string,
 ): string {
+  const exported = {
+    exportedFrom: fields.topic ?? topic,
+    ...fields,
+    origin: fields.origin && { ...fields.origin, failure: undefined },
+    history: fields.history.map(({ at, kind, reason }) => ({ at, kind, reason })),
+    failure: undefined,
+  };
   const members = [
-    JSON.stringify({ exportedFrom: fields.topic ?? topic, ...fields }).slice(1, -1),
+    JSON.stringify(exported).slice(1, -1),
     progressText && `"progress":${singleLineJson(progressText)}`,
     resultText && `"result":${singleLineJson(resultText)}`,
     bodyText && exportedBodyFields(bodyText),
