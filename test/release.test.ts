@@ -73,6 +73,11 @@ beforeEach(() => {
     'apps/cli/bin',
     'packages/outbox/bin',
     'deploy',
+    'docs',
+    'examples/README.md',
+    'examples/agent',
+    'examples/ai-sdk',
+    'SECURITY.md',
     '.oxfmtrc.json',
     PYPROJECT,
     SERVER_PYPROJECT,
@@ -108,6 +113,8 @@ describe('a release', () => {
     const { status, stdout } = release('90.0.0', '--dry-run', '--repository', remote);
     expect(status).toBe(0);
     expect(stdout).toContain('Wrote 10 tarballs');
+    const install = readPacked('rrmq', 'manual/docs/getting-started/install.md');
+    expect(install).toContain('npm install rrmq @rrmq/client');
     expect(readPacked('rrmq-client', 'README.md')).toContain(
       '](https://example.com/shop/rrmq/blob/v90.0.0/docs/guides/workers.md)',
     );
