@@ -231,6 +231,7 @@ export class ApiCaller {
     };
     const called = this.#run({ name, attempt, needsLeader: !routes[name].isLocal }, scope, guard);
     if (request.waitMs !== undefined) return called;
+    if (!HAS_EMBEDDED_QUEUE) return called;
     this.#calls++;
     return called.finally(() => this.#calls--);
   }

@@ -247,7 +247,7 @@ export class LeaseExtender {
 
   /** Returns whether the lease thread had stopped extending a dropped delivery's lease because of a job timeout. */
   hasTimedOut(record: JobRecord): boolean {
-    return this.#timedOut.has(record);
+    return HAS_LEASE_THREAD && this.#timedOut.has(record);
   }
 
   /** Stops extending leases. The signal of an unsettled delivery is still aborted when its lease expires. */
@@ -268,7 +268,7 @@ export class LeaseExtender {
 
   #check(): void {
     const { extendForMs, settler, prefetchSettler, leaseTable } = this.#options;
-    leaseTable.beat();
+    if (HAS_LEASE_THREAD) leaseTable.beat();
     const now = this.#now();
     this.#checkedMs = now;
     if (this.#isStopped && this.#leases.size === 0) clearInterval(this.#timer);

@@ -14,7 +14,7 @@
 import { noteBigints } from '../../handlers/bigint-note.ts';
 import { Snooze, isExpected, isSnooze, settlementOf } from '../../handlers/handler-errors.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
-import { HAS_ISOLATION } from '../../platform/runtime.ts';
+import { HAS_ISOLATION, HAS_LEASE_THREAD } from '../../platform/runtime.ts';
 import type { Ending } from '../../steps/execution-host.ts';
 import type { Clock } from '../clock.ts';
 import type { Delivery } from '../jobs/delivery.ts';
@@ -219,14 +219,14 @@ export class HandlerRun<Body = unknown> {
     suspended.end(first.job.id);
     let returned: unknown;
     let isPending: boolean;
-    leases.blocking.enterHandler();
+    if (HAS_LEASE_THREAD) leases.blocking.enterHandler();
     try {
       returned = context.run(work, this);
-      leases.blocking.leaveHandler();
+      if (HAS_LEASE_THREAD) leases.blocking.leaveHandler();
       const isDurable = first.execution !== undefined || this.#expectsCalls;
       isPending = isThenable(returned) || isDurable || hasOutputBacklog(first);
     } catch (error) {
-      leases.blocking.leaveHandler();
+      if (HAS_LEASE_THREAD) leases.blocking.leaveHandler();
       this.call = context.returned(false);
       first.execution?.close(error);
       return this.#settle({ kind: 'threw', error });

@@ -1,4 +1,4 @@
-import { HAS_LEASE_THREAD } from '../../platform/runtime.ts';
+import { HAS_EMBEDDED_QUEUE, HAS_LEASE_THREAD } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import type { Alarm, Clock } from '../clock.ts';
 import type { BlockingPort } from '../leases/lease-thread.ts';
@@ -38,7 +38,7 @@ export class JobTimeout {
 
   /** Returns whether at least `ms` milliseconds of real time have counted toward the timeout. */
   hasCounted(ms: number): boolean {
-    return performance.now() - this.#sinceMs >= ms;
+    return HAS_EMBEDDED_QUEUE && performance.now() - this.#sinceMs >= ms;
   }
 
   /** Starts the timer for the time that is left. A synchronous handler never needs it. */
