@@ -9,7 +9,7 @@ interface Difference {
 
 const DAY = 86_400_000;
 const LONG_ID = 'x'.repeat(257);
-const LARGE_RESULT = 'x'.repeat(1_500_000);
+const LARGE_RESULT = 'x'.repeat(9_000_000);
 
 const readCode = (error: { code: string }): string => error.code;
 
