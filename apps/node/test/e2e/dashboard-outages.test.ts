@@ -209,7 +209,7 @@ withBrowser('An outage in a browser', () => {
     );
     expect(await tab.page.locator('main .primary').allInnerTexts()).toEqual(['Download a backup']);
     expect(await listEntries(tab, 'Problems').allInnerTexts()).toEqual([
-      expect.stringContaining('Automatic backups are failing.'),
+      expect.stringMatching(/Automatic backups are failing on node \d\./),
     ]);
     expect(await tab.page.locator('main .good').count()).toBe(0);
     await tab.page.locator('.pill.bad', { hasText: 'Last backup unknown' }).waitFor();
