@@ -91,6 +91,44 @@ async function expectAccepted(t: JobCalls, state = 'ready'): Promise<void> {
 const listKinds = ({ conflicts }: Json): unknown[] =>
   (conflicts as BulkStep['conflicts'])?.map(({ kind, jobs }) => [kind, jobs]) ?? [];
 
+describe('the problem of a conflict', () => {
+  const countWaiting = async (t: JobCalls, query = 'state=all&') =>
+    (await t.get(`count?topic=orders&${query}waitsFor=rrmq:conflict`))['count'];
+
+  it('has a filter that selects the waiting, ready and leased jobs with a conflict', async () => {
+    await using t = await JobCalls.start();
+    await kill(t);
+    await t.record(await leaseNew(t), [RUN, SIGNAL], SUSPEND);
+    await suspend(t);
+    expect([await countWaiting(t), await countWaiting(t, '')]).toEqual([1, 1]);
+    await t.advance(RETRY_MS);
+    expect([await countWaiting(t), await countWaiting(t, '')]).toEqual([1, 0]);
+    await t.lease();
+    expect(await countWaiting(t)).toBe(1);
+    await accept(t);
+    expect(await countWaiting(t)).toBe(0);
+  });
+
+  it('is the only one while its job blocks a key, and while it is leased', async () => {
+    await using t = await JobCalls.start({ alerts: { maxUnattendedMs: null } });
+    await suspend(t, MISSING, { key: 'a' });
+    await t.publish({ key: 'a' });
+    const kinds = new Set<string>();
+    async function observe(act?: () => Promise<unknown>): Promise<void> {
+      for (let left = 12; left > 0; left -= 1) {
+        await act?.();
+        await t.advance(5000);
+        const { problems } = v1Endpoints.listProblems.replies[200].parse(await t.get('problems'));
+        for (const { kind, action } of problems) kinds.add(`${kind} ${action}`);
+      }
+    }
+    await observe();
+    const token = await t.lease();
+    await observe(() => t.settle('extend', token));
+    expect([...kinds]).toEqual(['jobs-failing accept']);
+  });
+});
+
 describe('accepting other bodies', () => {
   const calls = [{ name: 'pages', kind: 'calls' }];
   const other = (given: string) => ({ kind: 'other-bodies', calls, recorded: 'old', given });

@@ -178,8 +178,10 @@ const clusterProblemSchema = object({
     'CLI command for that advice, quoted for a POSIX shell. Words in angle brackets are placeholders.',
   ],
   action: [
-    z.enum(['run-now', 'redrive', 'resume-receiving', 'resume-publishing']).exactOptional(),
-    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`. Later releases can add actions.',
+    z
+      .enum(['run-now', 'redrive', 'accept', 'resume-receiving', 'resume-publishing'])
+      .exactOptional(),
+    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`. `accept` is only for a change of steps that is deliberate. Later releases can add actions.',
   ],
   jobs: [
     object({

@@ -352,7 +352,8 @@ export const v1Parameters = {
     in: 'query',
     name: 'waitsFor',
     schema: shortText(STEP_NAME_BYTES_MAX),
-    summary: 'Select only jobs that wait for a step or a signal with exactly this name.',
+    summary:
+      'Select only jobs that wait for a step or a signal with exactly this name. With the state `all`, `rrmq:conflict` selects the unfinished jobs whose handler does not repeat their recorded steps.',
   },
   exact: {
     in: 'query',

@@ -10,6 +10,7 @@ import { explainPause, retryNowCommand } from './backlog.ts';
 import { BRIEF_MS, DEPLOY_MS, type Examined, type Finding } from './finding.ts';
 import { findLongWait } from './long-waits.ts';
 import { type Fields, listAdvice, raiseThreshold } from './problem-fields.ts';
+import { hasConflict } from './step-conflicts.ts';
 import { getAlerts } from './topic-alerts.ts';
 import { CALL_OUTSIDE_STEPS, mayBlockSender } from './waiting-descendants.ts';
 import { formatCount, formatNumber, shellWord } from './wording.ts';
@@ -168,6 +169,7 @@ function findBlockedKey(examined: Examined): Finding | undefined {
   const holder = stored && withStepFailures(queue, stored);
   const [firstFailure] = holder?.history ?? [];
   if (holder === undefined || firstFailure === undefined) return undefined;
+  if (hasConflict(examined, holder)) return undefined;
   // A retry that has been running for a while may well succeed.
   if (holder.state === 'leased' && examined.now - (holder.history.at(-1)?.at ?? 0) > 3 * DEPLOY_MS)
     return undefined;
@@ -211,8 +213,9 @@ function findStuckJob(examined: Examined): Finding | undefined {
   if (stats.leased === 0) return undefined;
   const quietMs = Math.max(STUCK_MS_MIN, topic.settings.leaseMs);
   const stuck = node.workers.findQuiet(topic.name, quietMs, SAMPLE.limit).filter((lease) => {
-    const { message } = node.queue.message(topic.name, lease.sequence) ?? {};
-    return message && now - lease.activeAt > STUCK_RUNS * longestRunMs(examined, nameOf(message));
+    const job = node.queue.message(topic.name, lease.sequence);
+    if (job === undefined || hasConflict(examined, job)) return false;
+    return now - lease.activeAt > STUCK_RUNS * longestRunMs(examined, nameOf(job.message));
   });
   const [oldest] = stuck.toSorted((a, b) => a.activeAt - b.activeAt);
   if (oldest === undefined) return undefined;

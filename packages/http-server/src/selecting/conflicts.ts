@@ -12,6 +12,8 @@ export interface Conflict {
   /** The name of the open step. */
   readonly step: string;
   readonly kind: ConflictGroup['kind'];
+  /** The worker's whole error message, which ends with its advice. */
+  readonly message: string | undefined;
   /** The report, if it can be accepted. */
   readonly difference: Extract<StepDifferenceReport, { calls: unknown }> | undefined;
   /** The log time at which the job began to wait. */
@@ -20,6 +22,7 @@ export interface Conflict {
 }
 
 interface ReportedError {
+  readonly message?: string;
   readonly data?: {
     readonly since?: unknown;
     readonly difference?: unknown;
@@ -37,7 +40,7 @@ export function findConflict(
   const { name, durable } = queue.obstacles.conflictStep(peeked, source.name) ?? {};
   if (name === undefined || durable === undefined) return undefined;
   const { startedAt, failedIn, error = '{}' } = durable;
-  const { data } = JSON.parse(error) as ReportedError;
+  const { data, message } = JSON.parse(error) as ReportedError;
   const sinceMs = typeof data?.since === 'string' ? Date.parse(data.since) : NaN;
   const since = Number.isNaN(sinceMs) ? startedAt : Math.min(toLogTime(queue, sinceMs), startedAt);
 
@@ -59,7 +62,7 @@ export function findConflict(
     kind === 'missing-calls' || kind === 'other-bodies'
       ? (given as Conflict['difference'])
       : undefined;
-  return { step: name, kind, difference, since, isDead };
+  return { step: name, kind, message, difference, since, isDead };
 }
 
 const classify = (difference: unknown): Conflict['kind'] =>

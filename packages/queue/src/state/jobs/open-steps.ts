@@ -1,7 +1,9 @@
 // Finds the steps that a waiting message waits for. They are its own durable steps, or else its dependencies in a flow.
+import { ANY_CONFLICT_STEP } from '../../views/failure-view.ts';
 import type { FlowStep } from '../../views/job-view.ts';
 import type { PeekedMessage } from '../../views/queue-view.ts';
 import type { QueueState } from '../queue-state.ts';
+import { findOpenConflict } from './conflict-steps.ts';
 import { type FlowRow, type StepRow, pendingStepsOf } from './flow-rows.ts';
 import { stepOf } from './flows-view.ts';
 import type { Flows, StepId } from './flows.ts';
@@ -57,9 +59,17 @@ export function findRetryingStep(state: QueueState, peeked: PeekedMessage): Flow
   return undefined;
 }
 
+/** A job with a conflict is leased for much of the time, because each of its runs waits for the missing calls. */
+function waitsInConflict(flows: Flows, { state, ownFlow: flow }: PeekedMessage): boolean {
+  if (flow === undefined || state === 'dead' || state === 'completed') return false;
+  const topic = flows.step({ flow, position: 0 })?.topic ?? '';
+  return findOpenConflict(flows, flow, topic) !== undefined;
+}
+
 /** Implements `ObstaclesView.waitsFor`. A durable job has an index of names, so its other steps are not read. */
 export function waitsFor(state: QueueState, peeked: PeekedMessage, name: string): boolean {
   const { flows } = state;
+  if (name === ANY_CONFLICT_STEP) return waitsInConflict(flows, peeked);
   const { ownFlow: flow = 0, waitingFor = 0 } = peeked;
   const row = flow === 0 || waitingFor === 0 ? undefined : flows.find(flow);
   if (row?.job?.isSuspended !== true)
