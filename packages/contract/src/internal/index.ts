@@ -24,6 +24,12 @@ export {
   type StepDifferenceReport,
   differenceReportSchema,
 } from '../calls/conflicts.ts';
+export {
+  describeAcceptance,
+  explainObstacle,
+  listAcceptable,
+  listPreviewed,
+} from '../responses/acceptance-previews.ts';
 export { type ConflictPreview, sumConflicts } from '../responses/conflict-groups.ts';
 export {
   type ConfigurationBody,

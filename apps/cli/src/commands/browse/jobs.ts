@@ -6,7 +6,7 @@ import type {
   RunNowOptions,
   StateFilter,
 } from '@rrmq/client';
-import { describeRejectionLoss } from '@rrmq/contract/internal';
+import { describeRejectionLoss, listPreviewed } from '@rrmq/contract/internal';
 import { type RrmqCommand, defined } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
 import { ID_HELP, topicArgument } from '../../hints.ts';
@@ -15,7 +15,7 @@ import type { Session } from '../../session.ts';
 import { field } from '../../terminal/drawing.ts';
 import { warn } from '../../terminal/text.ts';
 import { formatQuantity, parseInteger } from '../../units.ts';
-import { checkAccepted, listPreviewed, showConflicts } from '../bulk/accept.ts';
+import { checkAccepted, showConflicts } from '../bulk/accept.ts';
 import { INCLUDE_ANSWERED_OPTION } from '../bulk/answered-jobs.ts';
 import { runBulkCommand } from '../bulk/bulk.ts';
 import { type DestroyOptions, confirm } from '../bulk/purge.ts';
