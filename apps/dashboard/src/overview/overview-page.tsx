@@ -7,6 +7,7 @@ import { plural } from '../format.ts';
 import { usePoll } from '../polling.ts';
 import { EndedProblems } from '../problems/ended-problems.tsx';
 import { ProblemList } from '../problems/problem-list.tsx';
+import { isAboutSteps } from '../problems/step-jobs.ts';
 import { topicsHref } from '../route.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
 import { may } from '../session.ts';
@@ -64,7 +65,12 @@ function Work({
       )}
       {history && <Charts history={history} />}
       {causes && (
-        <RootCauses {...causes} deadTotal={history?.points.at(-1)?.dead} onChange={onChange} />
+        <RootCauses
+          {...causes}
+          deadTotal={history?.points.at(-1)?.dead}
+          hasStepProblem={problems.value?.problems.some(isAboutSteps) === true}
+          onChange={onChange}
+        />
       )}
       <section class="card flush panel" aria-labelledby="busiest">
         <header>

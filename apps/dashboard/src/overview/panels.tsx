@@ -88,11 +88,14 @@ export function WaitingDeadLetters({ groups }: Causes) {
 
 interface Props extends Causes {
   readonly deadTotal: number | undefined;
+  /** Whether a problem lists jobs whose steps are retried. The causes omit those that are running. */
+  readonly hasStepProblem: boolean;
   readonly onChange: (change: FilterChange) => void;
 }
 
-export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dead }: Props) {
-  const { topics, groups, consequences } = dead;
+export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...rest }: Props) {
+  const { topics, groups, consequences, hasStepProblem } = rest;
+  const hasRetryingSteps = hasStepProblem || stepRetrying.length > 0;
   const steps = { state: 'step-retrying' };
   // The statistics count the jobs in a dead-letter topic as ready.
   const moved = groups
@@ -113,7 +116,7 @@ export function RootCauses({ retrying, stepRetrying, deadTotal, onChange, ...dea
           }
         />
       )}
-      {retrying && (retrying.length > 0 || stepRetrying.length === 0) && (
+      {retrying && (retrying.length > 0 || !hasRetryingSteps) && (
         <Panel
           title="Retrying jobs by root cause"
           state="retrying"

@@ -26,6 +26,12 @@ const RETRY_MS = 15_000;
 /** A node examines at most this many jobs for one count. */
 const SCANNED_MAX = 200_000;
 
+/** Returns the pauses of an active and an idle tab after a count that no statistics can replace. */
+export function chooseCountPause(tookMs: number): [activeMs: number, idleMs: number] {
+  const activeMs = Math.max(CHECK_MS_MIN, RECOUNT_FACTOR * (tookMs - QUICK_MS));
+  return [activeMs, IDLE_FACTOR * activeMs];
+}
+
 export interface Count {
   readonly count: number;
   /** False if `count` is only a lower bound. */

@@ -3,7 +3,7 @@ import { useState } from 'preact/hooks';
 import { formatCount, formatDateTime, formatTimeAgo, plural } from '../format.ts';
 import { route } from '../route.ts';
 import type { FilterChange } from '../search/filter-dialog.tsx';
-import { isAdmin } from '../session.ts';
+import { isAdmin, may } from '../session.ts';
 import { countIn } from '../topics/counts.ts';
 import { type Count, type TopicWork, isNone, sumSelected } from './affected-work.ts';
 import { Advice, EntryHeading, Figure, OtherDeadLetters, ProblemLines } from './entry.tsx';
@@ -21,6 +21,7 @@ import {
 } from './problem-actions.tsx';
 import { type Group, type Problem, dropRepeats, listRedrives } from './problem-groups.ts';
 import { formatLimit, isCaveat, isSecondary, mergeAdvice, toneOf } from './problem-text.ts';
+import { isAboutSteps, useStepJobs } from './step-jobs.ts';
 import { type Thresholds, findThresholds } from './threshold-dialog.tsx';
 
 /** Many blocked keys or schedules each have a line or a button. The rest appear with the details. */
@@ -31,6 +32,7 @@ interface EntryDialogs {
   readonly onChange: (change: FilterChange) => void;
   readonly onThresholds: (thresholds: Thresholds) => void;
   readonly onBackup: () => void;
+  readonly onAccept: (topic: string) => void;
 }
 
 interface Props extends EntryDialogs {
@@ -51,15 +53,17 @@ const findBlocker = (problems: Group) =>
 /** Returns the problems to act on, in order. Retries run by themselves, so dead letters come before them. */
 function listSteps(problems: Group): Group {
   const failure = findOffer(problems, 'redrive') ?? findOffer(problems, 'run-now');
-  const [lead = problems[0], ...rest] = [findBlocker(problems), failure].filter(
-    (each) => each !== undefined,
-  );
+  const [lead = problems[0], ...rest] = [
+    findBlocker(problems),
+    findOffer(problems, 'accept'),
+    failure,
+  ].filter((each) => each !== undefined);
   return [lead, ...rest];
 }
 
 /** Returns the controls that are always visible. The first is the primary one if `hasPrimary` is set. */
 function listControls(props: Props, steps: Group) {
-  const { problems, ended, work, onChange, onThresholds, onBackup } = props;
+  const { problems, ended, work, onChange, onThresholds, onBackup, onAccept } = props;
   const outage = [...problems, ...ended];
   const [lead] = steps;
   const resumes = listResumes(problems);
@@ -73,6 +77,11 @@ function listControls(props: Props, steps: Group) {
     needsBackup && route.value.page === 'cluster'
       ? [{ text: 'Download a backup', run: onBackup }]
       : [];
+  const { jobs: conflicted } = findOffer(problems, 'accept') ?? {};
+  // Accepting is never the primary control, because a renamed step then runs again.
+  const conflicts: Control[] = conflicted ? [toJobsLink(conflicted)] : [];
+  if (conflicted && may('manage', conflicted.topic))
+    conflicts.push({ text: 'Accept the change', run: () => onAccept(conflicted.topic) });
   const buttons = [...resumes, ...redrives, ...runs];
   const [primary] = [
     ...(lead.action === undefined ? [] : buttons),
@@ -83,6 +92,7 @@ function listControls(props: Props, steps: Group) {
   const thresholds = findThresholds(problems);
   const others = [
     ...jobs,
+    ...conflicts,
     ...listPageLink(problems.find((each) => listPageLink(each).length > 0) ?? lead),
     ...buttons.slice(0, BUTTONS_MAX),
     ...backups,
@@ -130,6 +140,7 @@ export function CurrentEntry(props: Props) {
         </EntryHeading>
         <ProblemLines
           problems={isExpanded ? [...ordered, ...past] : [...lines, ...past.slice(0, 1)]}
+          isExpanded={isExpanded}
           renderMore={(problem) =>
             problem.endedAt === undefined
               ? isExpanded && <Details problem={problem} />
@@ -178,18 +189,23 @@ function Details({ problem }: { problem: Problem }) {
 /** Shows the jobs that the lead problem affects, and then the other unfinished ones of its topic. */
 function Affected({ problems, lead, work }: Pick<Props, 'problems' | 'work'> & { lead: Problem }) {
   const { topic } = lead;
+  const ofSteps = [lead, ...problems].find(isAboutSteps);
+  const stepJobs = useStepJobs(ofSteps);
   if (topic === undefined || work?.stats === undefined) return <div class="affected" />;
   const { stats } = work;
   const redrives = listRedrives(problems);
   const selected = redrives.length > 0 ? sumSelected(work, redrives) : undefined;
   const exactly = (count: number): Count => ({ count, isComplete: true });
   const all = [
+    ...(stepJobs ? [stepJobs] : []),
     { state: 'dead', noun: 'dead letter', ...(selected ?? work.total) },
     { state: 'retrying', noun: 'retrying job', ...exactly(countIn({ stats }, 'retrying')) },
     { state: 'ready', noun: 'ready job', ...exactly(stats.ready) },
     { state: 'leased', noun: 'running job', ...exactly(stats.leased) },
   ].filter((each) => (each.state === 'dead' && selected ? !isNone(each) : each.count > 0));
-  const main = all.find(({ state }) => [state, 'all'].includes(lead.jobs?.state ?? ''));
+  const main = all.find((each) =>
+    lead === ofSteps ? each === stepJobs : [each.state, 'all'].includes(lead.jobs?.state ?? ''),
+  );
   const rest = all.filter((each) => each !== main && each.state !== 'leased' && each.count > 0);
   return (
     <div class="affected">

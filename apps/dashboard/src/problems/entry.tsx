@@ -32,13 +32,16 @@ export function EntryHeading({ topic, tone, status, children }: HeadingProps) {
 
 interface LinesProps {
   readonly problems: readonly Problem[];
+  /** Whether errors are shown in full. A long error can end with its advice. */
+  readonly isExpanded?: boolean;
   /** Renders what follows the summary of a problem. */
   readonly renderMore: (problem: Problem) => ComponentChildren;
 }
 
 /** Shows one line for each problem, and each error once, below the problems that have it. */
-export function ProblemLines({ problems, renderMore }: LinesProps) {
-  const errorOf = ({ error }: Problem) => (error === undefined ? undefined : firstLineOf(error));
+export function ProblemLines({ problems, isExpanded, renderMore }: LinesProps) {
+  const format = isExpanded ? printable : firstLineOf;
+  const errorOf = ({ error }: Problem) => (error === undefined ? undefined : format(error));
   return (
     <div class="lines">
       {dropRepeats(problems.map(errorOf), (error) => error).map((error) => (

@@ -85,13 +85,17 @@ function describeJobs({ attribute }: JobFilter): string {
 }
 
 export const toJobsLink = (filter: JobFilter): Control => ({
-  text: `View ${STATE_WORDS[filter.state]}${describeJobs(filter)}`,
+  text:
+    filter.state === 'all' && filter.waitsFor !== undefined
+      ? 'View affected jobs'
+      : `View ${STATE_WORDS[filter.state]}${describeJobs(filter)}`,
   href: jobsHref(filter),
 });
 
 /** Only the search page has filters, and finds the jobs that were moved to a dead-letter topic. */
 function jobsHref({ topic, state, ...filter }: JobFilter): string {
-  const inState = state === 'all' ? {} : { state };
+  // Without a state, `waitsFor` selects only the jobs in the state `waiting`.
+  const inState = state === 'all' && filter.waitsFor === undefined ? {} : { state };
   return state === 'dead' || state === 'step-retrying' || Object.keys(filter).length > 0
     ? searchHref({ topic, ...inState, ...filter, only: 'jobs' })
     : topicHref(topic, inState);

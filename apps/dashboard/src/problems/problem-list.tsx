@@ -7,6 +7,7 @@ import { messageOf } from '../components/notices.tsx';
 import { plural } from '../format.ts';
 import type { Attempt } from '../observations.ts';
 import { type FilterChange, FilterDialog } from '../search/filter-dialog.tsx';
+import { AcceptDialog } from '../steps/accept-dialog.tsx';
 import { useAffectedWork } from './affected-work.ts';
 import { CurrentEntry } from './current-entry.tsx';
 import { addTopicTotal } from './problem-actions.tsx';
@@ -48,6 +49,7 @@ export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false, r
   // The dialogs live here, because their actions remove the entry that opened them.
   const [change, setChange] = useState<FilterChange | undefined>(undefined);
   const [thresholds, setThresholds] = useState<Thresholds | undefined>(undefined);
+  const [changedTopic, setChangedTopic] = useState<string | undefined>(undefined);
   const [isBackupOpen, setBackupOpen] = useState(false);
   const { problems = [], total = 0, ended } = value ?? {};
   const entries = groupByOutage(problems).slice(0, showsAll ? Infinity : ENTRIES_AT_FIRST);
@@ -81,6 +83,7 @@ export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false, r
                   work={work.get(entry[0].topic ?? '')}
                   onChange={setChange}
                   onThresholds={setThresholds}
+                  onAccept={setChangedTopic}
                   onBackup={() => setBackupOpen(true)}
                 />
               ))}
@@ -99,6 +102,9 @@ export function ProblemList({ list: { value, error }, isHiddenIfEmpty = false, r
         <FilterDialog {...addTopicTotal(change, work)} onClose={() => setChange(undefined)} />
       )}
       {thresholds && <ThresholdDialog {...thresholds} onClose={() => setThresholds(undefined)} />}
+      {changedTopic !== undefined && (
+        <AcceptDialog topic={changedTopic} onClose={() => setChangedTopic(undefined)} />
+      )}
       {isBackupOpen && <BackupDialog onClose={() => setBackupOpen(false)} />}
     </>
   );
