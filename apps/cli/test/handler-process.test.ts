@@ -87,6 +87,15 @@ describe.each(['pipes', "Node.js's streams"])('a handler with %s', (kind) => {
     expect(await start(script).handler.ended).toMatchObject({ code: 0, cutOff: [stream] });
   });
 
+  it('does not mistake a stalled event loop for the silence of a background process', async () => {
+    const { handler } = start('while echo tick; do sleep 0.05; done &');
+    await until('the exit of the handler', () => handler.hasExited);
+    // After this phase of the event loop, the timers run before the pipe is read again.
+    await new Promise(setImmediate);
+    spawnSync('sleep', ['0.7']);
+    expect(await handler.ended).toMatchObject({ code: 0, cutOff: ['stdout'] });
+  });
+
   it.each([
     ['(echo a; sleep 0.8; echo b) &', []],
     ['(echo a; sleep 0.8; echo note >&2; echo b) &', []],

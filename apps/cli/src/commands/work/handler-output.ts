@@ -46,12 +46,13 @@ export class HandlerOutput {
     const isCutOff = await new Promise<boolean>((resolve) => {
       let bytesAtSilence: number | undefined;
       const giveUp = (): void => resolve(this.#isFull() || this.#bytesRead !== bytesAtSilence);
-      const onSilence = (): void => {
+      const onSilence = (bytesAtTimeout: number): void => {
+        if (this.#bytesRead !== bytesAtTimeout) return;
         bytesAtSilence ??= this.#bytesRead;
         if (!waitsThroughSilence) giveUp();
       };
-      // If the event loop has stalled, the pipe must be read once more.
-      this.#idleTimer = setTimeout(() => setImmediate(onSilence), IDLE_MS);
+      // If the event loop has stalled, the pipe must be read once more. Any output then restarts the timer.
+      this.#idleTimer = setTimeout(() => setImmediate(onSilence, this.#bytesRead), IDLE_MS);
       deadline = setTimeout(() => setImmediate(giveUp), LINGER_MS_MAX);
       this.#pipe.once('close', () => resolve(false)).resume();
     });
