@@ -224,6 +224,39 @@ describe('a job with a crash risk', () => {
     expect(events).toEqual(['start', 'end', 'start', 'end']);
   });
 
+  it('is announced after the extension that marks it as prefetched has ended', async () => {
+    const suspect = { ...REPORTED, crashRisk: 'suspect', deliveries: 3, failures: 0 };
+    const jobs = [0, 1].map((at) => ({ ...suspect, id: `1-${at}`, token: `${at}`, body: at }));
+    const marks: string[] = [];
+    let [hasFirstStarted, delayed] = [false, 0];
+    await using node = await V1Node.startAlone(async ({ call, body, headers }, response) => {
+      const asked = JSON.parse(body) as Asked & Settle;
+      const { ack = [], extend = [] } = asked.settle ?? asked;
+      const extended = extend.map(({ token }) => token);
+      const isAhead = headers['prefer'] === 'fetch=ahead';
+      if (extended.includes('1') && isAhead && hasFirstStarted) {
+        delayed++;
+        await delay(300);
+        delayed--;
+      }
+      if (extended.includes('1')) marks.push(isAhead ? 'prefetched' : 'started');
+      const settled = [...ack, ...extended].map((token) => ({ token, ok: true }));
+      const messages = call.endsWith('receive') ? jobs.splice(0) : [];
+      if (messages.length + settled.length === 0) await delay(20);
+      json(response, 200, { settled, messages, maxFailures: 3 });
+    });
+    await using client = connect([node.url]);
+    let atStart: object | undefined;
+    const handler = async ({ body }: Delivery): Promise<void> => {
+      hasFirstStarted = true;
+      if (body === 0) await until(() => delayed > 0);
+      else atStart = { mark: marks.at(-1), delayed };
+    };
+    client.topic('t').consume(handler, { ...options, leaseMs: 3000, concurrency: 2 });
+    await until(() => atStart !== undefined);
+    expect(atStart).toEqual({ mark: 'started', delayed: 0 });
+  });
+
   it.each<[Given, boolean]>([
     [REPORTED, true],
     [{ ...REPORTED, crashRisk: 'once' }, true],

@@ -67,6 +67,8 @@ export class LeaseExtender {
   readonly #leases = new Set<Lease>();
   readonly #spared = new WeakSet<JobRecord>();
   readonly #timedOut = new WeakSet<JobRecord>();
+  /** Resolves when the background extensions that mark a delivery as prefetched have ended. */
+  readonly #marking = new WeakMap<JobRecord, Promise<void>>();
   #timer: Timer | undefined;
   #leaseMs = 0;
   #isStopped = false;
@@ -108,11 +110,11 @@ export class LeaseExtender {
 
   /** Extends leases ahead of their schedule, and reports the ones that are lost. */
   extendNow(records: readonly JobRecord[]): void {
-    const { settler, prefetchSettler } = this.#options;
     for (const record of records) {
       const { lease } = record;
       if (lease === undefined || this.#isStopped) continue;
-      this.#extendAll([record], lease.sinceMs, isHandled(record) ? settler : prefetchSettler);
+      if (isHandled(record)) this.#extendAll([record], lease.sinceMs, this.#options.settler);
+      else this.#extendPrefetched([record], lease.sinceMs);
     }
   }
 
@@ -171,6 +173,8 @@ export class LeaseExtender {
    */
   async announce(record: JobRecord): Promise<boolean> {
     this.begin(record);
+    // An extension in flight could mark the job as prefetched again, and its crash would not count.
+    await this.#marking.get(record);
     const failed = await this.#extendAndWait([record], this.#options.settler);
     return failed.length === 0 && record.lease !== undefined;
   }
@@ -267,7 +271,7 @@ export class LeaseExtender {
   }
 
   #check(): void {
-    const { extendForMs, settler, prefetchSettler, leaseTable } = this.#options;
+    const { extendForMs, settler, leaseTable } = this.#options;
     if (HAS_LEASE_THREAD) leaseTable.beat();
     const now = this.#now();
     this.#checkedMs = now;
@@ -281,7 +285,7 @@ export class LeaseExtender {
       if (this.#isStopped) continue;
       const held = holdersOf(lease);
       const waiting = held.filter((each) => !isHandled(each));
-      this.#extendAll(waiting, now, prefetchSettler);
+      this.#extendPrefetched(waiting, now);
       if (now - lease.sinceMs <= extendForMs) {
         this.#extendAll(held.filter(isHandled), lease.sinceMs, settler);
       }
@@ -307,6 +311,19 @@ export class LeaseExtender {
     }
   }
 
+  /** Extends the leases of deliveries that may start before the response arrives. */
+  #extendPrefetched(records: readonly JobRecord[], sinceMs: number): void {
+    let left = records.length;
+    const ended = new Promise<void>((resolve) => {
+      this.#extendAll(records, sinceMs, this.#options.prefetchSettler, (record, result) => {
+        this.#onPeriodicExtension(record, result);
+        if (--left === 0) resolve();
+      });
+    });
+    for (const record of records)
+      this.#marking.set(record, this.#marking.get(record)?.then(() => ended) ?? ended);
+  }
+
   /** Extends leases, drops the lost ones, and resolves to the deliveries that are paused or whose request failed. */
   #extendAndWait(records: readonly JobRecord[], settler: Settler): Promise<JobRecord[]> {
     return new Promise((resolve) => {
@@ -330,7 +347,7 @@ export class LeaseExtender {
     let extended: Lease | undefined;
     for (const record of records) {
       const item = { token: record.token, leaseMs: this.#leaseMs };
-      const isSpared = this.#spared.has(record);
+      const isSpared = HAS_ISOLATION && this.#spared.has(record);
       const waiter: SettleWaiter = {
         settled: (settlement) => {
           // The job has been suspended and resumed since, so this result concerns an earlier lease.
@@ -342,7 +359,8 @@ export class LeaseExtender {
             if (isInDoubt && !isHandled(record)) extended.confirmedMs = -Infinity;
             // The duration changed while this request was in flight, so the next periodic check could be too late.
             const isTooShort = item.leaseMs < this.#leaseMs;
-            if (isTooShort || isSpared !== this.#spared.has(record)) this.extendNow([record]);
+            if (isTooShort || (HAS_ISOLATION && isSpared !== this.#spared.has(record)))
+              this.extendNow([record]);
           }
           return done(record, settlement);
         },
