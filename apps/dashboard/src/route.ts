@@ -93,3 +93,11 @@ export const scheduleHref = (name: string): string => `#/schedules/${encodeURICo
 export function go(href: string): void {
   location.hash = href;
 }
+
+/** Returns a `go` for the end of a request. It does nothing if the user has navigated in the meantime. */
+export function prepareGo(): (href: string) => void {
+  const from = location.hash;
+  return (href) => {
+    if (location.hash === from) go(href);
+  };
+}

@@ -1,8 +1,8 @@
 import type { ComponentChildren, VNode } from 'preact';
 import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { noteChange, pause } from '../polling.ts';
-import { Submissions } from '../repeats.ts';
+import { noteChange } from '../polling.ts';
 import { Problem, messageOf, notify } from './notices.tsx';
+import { useSubmission } from './use-submission.ts';
 
 export const onSubmit = (submit: (form: FormData) => void) => (event: SubmitEvent) => {
   event.preventDefault();
@@ -85,9 +85,6 @@ export function ignoreRepeatedPresses(): void {
   addEventListener('keydown', (event) => isHeldEnter(event) && ignore(event), { capture: true });
 }
 
-/** A preview cannot be confirmed this soon after it appears. Browsers do not mark a second tap or key press as a repeat. */
-const DOUBLE_PRESS_MS = 500;
-
 export interface DialogProps {
   readonly onClose: () => void;
 }
@@ -98,7 +95,7 @@ interface FormDialogProps extends DialogProps {
   readonly action?: string | undefined;
   readonly isDangerous?: boolean;
   readonly isBlocked?: boolean;
-  /** Label of the close button. Defaults to "Cancel". */
+  /** Label of the close button. Defaults to "Cancel". Use "Stop" only if closing ends the work in progress. */
   readonly closeLabel?: string;
   /** Submits the form. Resolves to a success message, which closes the dialog, or to `undefined`, which keeps it open. */
   readonly submit?: (form: FormData) => Promise<string | undefined>;
@@ -109,37 +106,29 @@ interface FormDialogProps extends DialogProps {
 export function Dialog(props: FormDialogProps) {
   const dialog = useRef<HTMLDialogElement>(null);
   const titleId = useId();
-  const [{ isBusy, error }, setState] = useState<{ isBusy?: boolean; error?: unknown }>({});
-  const [submissions] = useState(() => new Submissions());
+  const { isBusy, isSlow, error, run } = useSubmission(dialog, props.title);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   // Scroll to the bottom after submitting, because the error or preview may be out of view in a long form.
   useLayoutEffect(() => {
     if (isBusy === false) dialog.current?.scrollTo(0, dialog.current.scrollHeight);
   }, [isBusy]);
-  const submit = async (form: FormData): Promise<void> => {
-    if (isBusy === true) return;
-    setState({ isBusy: true });
-    try {
-      const result = await submissions.run(async () => props.submit?.(form));
-      if (result === undefined) await pause(DOUBLE_PRESS_MS);
-      setState({ isBusy: false });
-      if (result === undefined) return;
-      dialog.current?.close();
-      notify(result);
-      noteChange();
-    } catch (failure) {
-      setState({ isBusy: false, error: failure });
-    }
-  };
+  // A label such as "Cancel" or "Keep job" would promise to take back a request that has been sent.
+  const isPastCanceling = isSlow === true && props.closeLabel !== 'Stop';
   return (
     <dialog ref={dialog} aria-labelledby={titleId} onClose={props.onClose}>
-      <form onSubmit={onSubmit((form) => void submit(form))}>
+      <form onSubmit={onSubmit((form) => void run(async () => props.submit?.(form)))}>
         <h2 id={titleId}>{props.title}</h2>
         {props.children}
         <Problem error={error} />
+        {isPastCanceling && (
+          <p class="muted" role="status">
+            Waiting for the cluster. If you close this dialog, the request can still take effect,
+            and a notification reports its outcome.
+          </p>
+        )}
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
-            {props.closeLabel ?? 'Cancel'}
+            {isPastCanceling ? 'Close' : (props.closeLabel ?? 'Cancel')}
           </button>
           {props.action !== undefined && (
             <button

@@ -13,7 +13,11 @@ export class DashboardTab {
     page.setDefaultTimeout(PATIENCE_MS);
     page.on('console', (message) => this.errors.push(message.text()));
     page.on('pageerror', ({ message }) => this.errors.push(message));
-    page.on('dialog', (dialog) => this.errors.push(`a script ran: ${dialog.message()}`));
+    page.on('dialog', (dialog) => {
+      // The dashboard asks before it is unloaded during a request.
+      if (dialog.type() === 'beforeunload') void dialog.accept();
+      else this.errors.push(`a script ran: ${dialog.message()}`);
+    });
     page.on('request', (request) => this.origins.add(new URL(request.url()).origin));
   }
 
