@@ -6,18 +6,19 @@ import { Dialog, type DialogProps, Field, DialogButton, textOf } from '../compon
 import { PageActions } from '../components/page-actions.tsx';
 import { plural } from '../format.ts';
 import { PublishDialog } from '../messages/publish-dialog.tsx';
-import { go, schedulesHref, topicHref } from '../route.ts';
+import { prepareGo, schedulesHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { countIn } from './counts.ts';
 import { DeleteDialog } from './delete-dialog.tsx';
 import { MoveDialog } from './moves.tsx';
+import { PauseButtons } from './pause-dialog.tsx';
 import { PauseKeyDialog } from './paused-keys.tsx';
 import { SettingsDialog } from './settings-dialog.tsx';
 
 type Props = DialogProps & { readonly topic: TopicBody };
 
 export function TopicActions({ topic }: { topic: TopicBody }) {
-  const { name, paused } = topic;
+  const { name } = topic;
   return (
     <PageActions>
       <a href={schedulesHref({ topic: name })}>View schedules</a>
@@ -34,10 +35,7 @@ export function TopicActions({ topic }: { topic: TopicBody }) {
             label="Settings"
             dialog={(onClose) => <SettingsDialog topic={topic} onClose={onClose} />}
           />
-          <DialogButton
-            label={paused.publishing || paused.receiving ? 'Resume' : 'Pause'}
-            dialog={(onClose) => <PauseDialog topic={topic} onClose={onClose} />}
-          />
+          <PauseButtons topic={topic} />
           <DialogButton
             label="Pause a key"
             dialog={(onClose) => <PauseKeyDialog topic={name} onClose={onClose} />}
@@ -59,49 +57,6 @@ export function TopicActions({ topic }: { topic: TopicBody }) {
         </>
       )}
     </PageActions>
-  );
-}
-
-const SIDES = ['publishing', 'receiving'] as const;
-
-function PauseDialog({ topic, onClose }: Props) {
-  // Only the boxes that the user changes are sent, so that another client's pause is not undone.
-  const [{ name, paused }] = useState(topic);
-  const submit = async (form: FormData) => {
-    let now: Record<(typeof SIDES)[number], boolean> = topic.paused;
-    for (const side of SIDES) {
-      const replacesRestorePause = side === 'receiving' && paused.byRestore;
-      if (form.has(side) === paused[side] && !replacesRestorePause) continue;
-      const path = `${topicPath(name)}/${form.has(side) ? 'pause' : 'resume'}`;
-      now = (await call<'pauseTopic'>(path, { method: 'POST', body: { [side]: true } })).paused;
-    }
-    const sides = SIDES.filter((side) => now[side]);
-    return sides.length === 0 ? 'Topic resumed.' : `Topic paused for ${sides.join(' and ')}.`;
-  };
-  return (
-    <Dialog title="Pause or resume topic" action="Apply" submit={submit} onClose={onClose}>
-      <label class="check">
-        <input type="checkbox" name="publishing" defaultChecked={paused.publishing} /> Pause
-        publishing (new jobs are rejected)
-      </label>
-      <label class="check">
-        <input
-          type="checkbox"
-          name="receiving"
-          defaultChecked={paused.receiving || !paused.publishing}
-        />{' '}
-        Pause receiving (consumers can still settle leased jobs)
-      </label>
-      {(paused.publishing || paused.receiving) && <p class="muted">Clear a box to resume.</p>}
-      {(paused.byRestore || paused.holdsTimers) && (
-        <p class="banner warn">
-          After a restore, resuming receiving ends overdue sleeps and signal timeouts, so send lost
-          signals first.
-          {paused.byRestore &&
-            " Either choice replaces the pause of the restore. The topic's schedules stay paused."}
-        </p>
-      )}
-    </Dialog>
   );
 }
 
@@ -165,6 +120,7 @@ export function CreateTopic() {
 function CreateDialog({ onClose }: DialogProps) {
   const create = async (form: FormData) => {
     const name = textOf(form, 'name');
+    const go = prepareGo();
     await call(topicPath(name), { method: 'PUT', body: {}, headers: { 'If-None-Match': '*' } });
     go(topicHref(name));
     return `Topic “${name}” created.`;

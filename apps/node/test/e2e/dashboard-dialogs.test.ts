@@ -252,11 +252,11 @@ withBrowser("The dashboard's dialogs", () => {
     await fill('held');
     await send('POST', 'topics/held/pause', { receiving: true });
     await visit('topics/held');
-    await tab.press('Resume');
-    expect(await tab.page.getByLabel('Pause receiving').isChecked()).toBe(true);
-    await tab.page.getByLabel('Pause publishing').check();
+    await tab.press('Pause');
+    expect(await tab.page.getByLabel('Pause publishing').isChecked()).toBe(true);
+    expect(await tab.page.getByLabel('Pause receiving').count()).toBe(0);
     await expectAccessible();
-    await tab.confirm('Apply');
+    await tab.confirm('Pause');
     await tab.sees('Topic paused for publishing and receiving.');
     expect(await send('GET', 'topics/held')).toMatchObject({
       paused: { publishing: true, receiving: true },

@@ -38,8 +38,9 @@ withBrowser('An unfinished restore in a browser', () => {
     await tab.sees('A restore is unfinished');
     await tab.press('Resume');
     await tab.sees('send lost signals first');
-    await tab.page.getByLabel('Pause receiving').check();
-    await tab.confirm('Apply');
+    await tab.confirm('Cancel');
+    await tab.press('Pause');
+    await tab.confirm('Pause');
     await tab.sees('still pauses 1 schedule');
     await tab.follow('View schedules');
     await tab.follow('daily');
