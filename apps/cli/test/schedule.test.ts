@@ -102,6 +102,19 @@ describe('a schedule', () => {
     expect((await real.run(words('ls --topic own -o json'))).out).toBe('[]\n');
   });
 
+  it('says that a pause has skipped its only run, until it is run manually', async () => {
+    await real.client.topics.create('late');
+    await real.run(words('put late late x --at 2999-01-01T00:00Z'));
+    const report = async (line: string) => (await real.run(words(line), onTerminal)).out;
+    expect(await report('pause late')).toContain('It will not run until you resume it');
+    const skipped = 'Its only run was skipped';
+    expect(await report('put late late x --at 2020-01-01T00:00Z')).toContain(skipped);
+    expect(await report('resume late')).toContain(skipped);
+    expect(await real.bodies('late')).toEqual([]);
+    await real.run(words('run late'));
+    expect(await report('resume late')).toBe('Schedule "late" resumed. It has no more runs.\n');
+  });
+
   it.each(['show', 'pause', 'resume', 'run', 'delete'])(
     'that does not exist is named in the error from %s',
     async (verb) => {

@@ -17,7 +17,7 @@ import {
   numberOf,
   textOf,
 } from '../components/forms.tsx';
-import { messageOf } from '../components/notices.tsx';
+import { ManagedNotice, messageOf } from '../components/notices.tsx';
 import { CostField, costOf } from '../messages/cost-field.tsx';
 import {
   MessageFields,
@@ -28,7 +28,7 @@ import {
 } from '../messages/message-fields.tsx';
 import { RetryFields, overridesOf } from '../messages/retry-fields.tsx';
 import { pause } from '../polling.ts';
-import { go, scheduleHref } from '../route.ts';
+import { prepareGo, scheduleHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';
 import { NextTimes, type Schedule } from './schedule.tsx';
 
@@ -53,6 +53,7 @@ export function ScheduleDialog(props: Props) {
   const [{ topic, existing }] = useState(props);
   const submit = async (form: FormData) => {
     const name = existing?.name ?? textOf(form, 'name');
+    const go = prepareGo();
     const message = await encodeScheduled(form, existing?.message);
     const body = encodeMessage(`{"message":${message}}`, {
       ...planOf(form, { topic, existing }),
@@ -70,6 +71,7 @@ export function ScheduleDialog(props: Props) {
       submit={submit}
       onClose={props.onClose}
     >
+      {existing?.managed && <ManagedNotice noun="schedule" />}
       {existing === undefined && (
         <Field label="Name">
           <input name="name" required {...VERBATIM} />
@@ -193,6 +195,15 @@ function PlanFields({ topic, existing }: Start) {
   );
 }
 
+/** Says what saving a time in the past does. */
+function describeOverdue(existing: Schedule | undefined): string {
+  if (existing?.pausedByRestore)
+    return 'This time has passed. A restore has paused the schedule, so the job is published by the time you resume it, unless this run was already handled or catching up is off.';
+  if (existing?.paused)
+    return 'This time has passed, so resuming the schedule does not publish the job. Choose a later time if it should run.';
+  return 'This time has passed, so the job is published as soon as you save the schedule. If you turn off catching up, the run is skipped as missed.';
+}
+
 /** Shows the next run times, which the leader computes in a dry run. */
 function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedule | undefined }) {
   const [shown, show] = useState<ScheduleBody | string>('');
@@ -226,9 +237,7 @@ function Preview({ plan, existing }: { plan: Plan | undefined; existing: Schedul
   if (isOverdue) {
     return (
       <div class="banner preview warn" role="status">
-        This time has passed, so the job is published as soon as you{' '}
-        {existing?.paused ? 'resume' : 'save'} the schedule. If you turn off catching up, the run is
-        skipped as missed.
+        {describeOverdue(existing)}
       </div>
     );
   }

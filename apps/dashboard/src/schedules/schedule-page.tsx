@@ -1,8 +1,8 @@
-import { costText } from '@rrmq/contract/internal';
+import { costText, hasDroppedRun } from '@rrmq/contract/internal';
 import { call, hasCode, ifMatch, schedulePath } from '../api.ts';
 import { Dialog, type DialogProps, DialogButton, act } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
-import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { Empty, ManagedNotice, Problem, Stale } from '../components/notices.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { Time } from '../components/time.tsx';
 import { formatCount, formatExactDuration } from '../format.ts';
@@ -11,7 +11,7 @@ import { Moment } from '../messages/moment.tsx';
 import { firstLineOf } from '../messages/reason.tsx';
 import { describeOverrides } from '../messages/retry-fields.tsx';
 import { usePoll } from '../polling.ts';
-import { go, messageHref, schedulesHref, topicHref } from '../route.ts';
+import { messageHref, prepareGo, schedulesHref, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { ScheduleDialog } from './schedule-dialog.tsx';
 import {
@@ -37,9 +37,7 @@ export function SchedulePage({ name }: { name: string }) {
       </div>
       {isGone ? <Empty title="Schedule not found." /> : <Problem error={error} />}
       {schedule?.isStale && <Stale />}
-      {schedule?.paused && (
-        <p class="banner warn">This schedule is paused. It does not run until you resume it.</p>
-      )}
+      {schedule && <PauseBanner {...schedule} />}
       {schedule?.failing && (
         <p class="banner bad">This schedule is failing. Its recent runs below show why.</p>
       )}
@@ -54,7 +52,7 @@ export function SchedulePage({ name }: { name: string }) {
             <h2 id="next">Next runs</h2>
             {schedule.next.length === 0 ? (
               <p class="muted">
-                {schedule.paused ? 'No runs until you resume the schedule.' : 'No upcoming runs.'}
+                {schedule.paused ? 'No runs while the schedule is paused.' : 'No upcoming runs.'}
               </p>
             ) : (
               <NextTimes {...schedule} />
@@ -63,6 +61,29 @@ export function SchedulePage({ name }: { name: string }) {
         </div>
       )}
     </>
+  );
+}
+
+const DROPPED_RUN = 'Its only run was skipped, because its time passed while it was paused.';
+
+function PauseBanner(schedule: Schedule) {
+  const { topic, paused, pausedByRestore, catchUp } = schedule;
+  if (hasDroppedRun(schedule, Date.now())) {
+    return (
+      <p class="banner warn">
+        This schedule {paused ? 'is paused, and resuming it does not run it' : 'did not run'}.{' '}
+        {DROPPED_RUN} {maySchedule(topic) && 'To publish its job, select “Run now”.'}
+      </p>
+    );
+  }
+  if (!paused) return null;
+  return (
+    <p class="banner warn">
+      This schedule is paused{pausedByRestore && ' by a restore'}.{' '}
+      {pausedByRestore && catchUp
+        ? 'If runs fall due before you resume it, it runs once to catch up.'
+        : 'It skips the runs that fall due before you resume it.'}
+    </p>
   );
 }
 
@@ -90,15 +111,16 @@ function Actions(schedule: Schedule) {
   );
 }
 
-type Managed = Pick<Schedule, 'name' | 'paused' | 'pausedByRestore' | 'etag'>;
+type Managed = Pick<Schedule, 'name' | 'paused' | 'pausedByRestore' | 'managed' | 'etag'>;
 
 /** Renders the buttons that need only the `control` scope. */
 export function ManageButtons(schedule: Managed) {
   const { name, paused, pausedByRestore } = schedule;
   const setPaused = (pauses: boolean) => async () => {
     const path = `${schedulePath(name)}/${pauses ? 'pause' : 'resume'}`;
-    await call(path, { method: 'POST' });
-    return pauses ? 'Schedule paused.' : 'Schedule resumed.';
+    const changed = await call<'resumeSchedule'>(path, { method: 'POST' });
+    const done = pauses ? 'Schedule paused.' : 'Schedule resumed.';
+    return hasDroppedRun(changed, Date.now()) ? `${done} ${DROPPED_RUN}` : done;
   };
   return (
     <>
@@ -129,6 +151,7 @@ function RunDialog({ name, topic, onClose }: DialogProps & Schedule) {
 function DeleteDialog(props: DialogProps & Managed) {
   const { name, onClose } = props;
   const submit = async () => {
+    const go = prepareGo();
     await call(schedulePath(name), { method: 'DELETE', headers: ifMatch(props) });
     go(schedulesHref());
     return `Schedule “${name}” deleted.`;
@@ -142,6 +165,7 @@ function DeleteDialog(props: DialogProps & Managed) {
       onClose={onClose}
     >
       <p>This permanently deletes the schedule. Jobs that were already published are kept.</p>
+      {props.managed && <ManagedNotice noun="schedule" />}
     </Dialog>
   );
 }
@@ -159,6 +183,7 @@ function Fields(schedule: Schedule) {
     'After an outage': catchUp ? 'run once to catch up' : 'skip missed runs',
     'Overlapping runs': overlap === 'skip' ? 'skip while the previous run is unfinished' : 'allow',
     Created: <Time at={createdAt} />,
+    'Managed by': schedule.managed ? 'a configuration file' : undefined,
     Key: key && <bdi>{key}</bdi>,
     Priority: priority,
     Delay: delayMs && formatExactDuration(delayMs),

@@ -1,4 +1,4 @@
-import type { SchedulePage } from '@rrmq/contract/internal';
+import { type SchedulePage, hasDroppedRun } from '@rrmq/contract/internal';
 import { read } from '../api.ts';
 import { DialogButton } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
@@ -118,6 +118,7 @@ function Row(schedule: SchedulePage['schedules'][number]) {
       <th scope="row" class="name">
         {mayOpenSchedule(topic) ? <a href={scheduleHref(name)}>{title}</a> : title}
         {paused && <span class="pill warn">paused</span>}
+        {hasDroppedRun(schedule, Date.now()) && <span class="pill warn">did not run</span>}
         {failing && <span class="pill bad">failing</span>}
         {may('control', topic) && !mayOpenSchedule(topic) && (
           <div class="actions">

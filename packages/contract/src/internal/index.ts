@@ -100,6 +100,7 @@ export {
   schedulePageSchema,
   scheduleSchema,
 } from '../calls/schedules.ts';
+export { hasDroppedRun } from '../responses/dropped-runs.ts';
 export {
   type SettleBody,
   type SettledBody,

@@ -1,4 +1,5 @@
 import type { ScheduleInfo, ScheduleSummary } from '@rrmq/client';
+import { hasDroppedRun } from '@rrmq/contract/internal';
 import { cellOf, recordOf } from '../../message-content.ts';
 import type { Facts, Output } from '../../output.ts';
 import { type Column, field } from '../../terminal/drawing.ts';
@@ -101,7 +102,10 @@ export function reportSchedule(
   return output.object(scheduleRecord(schedule), [schedule], scheduleColumns(output.isTable));
 }
 
-function nextText({ paused, nextAt, timeZone }: ScheduleInfo): string {
+function nextText(schedule: ScheduleInfo): string {
+  const { paused, nextAt, timeZone } = schedule;
+  if (hasDroppedRun(schedule, Date.now()))
+    return 'Its only run was skipped, because its time passed while it was paused. To publish its job now, use `rrmq schedule run`.';
   if (nextAt !== null && Date.parse(nextAt) <= Date.now()) return 'It will run immediately.';
   if (nextAt !== null) return `Next run: ${timeText(nextAt, timeZone)}.`;
   return paused
