@@ -1,3 +1,4 @@
+import type { TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, topicPath } from '../api.ts';
 import { useDryRun } from '../components/cascade.tsx';
@@ -11,6 +12,7 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { countIn } from '../topics/counts.ts';
+import { findDiscards } from '../topics/discards.ts';
 import type { Message } from './content.ts';
 import { CostField, costOf } from './cost-field.tsx';
 import { DedupFields, readDedupFields } from './dedup-fields.tsx';
@@ -93,23 +95,29 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
       <RetryFields original={original} />
       <DedupFields />
       {original && <OriginalFields topic={topic} original={original} replacement={replacement} />}
-      <EvictionNotice topic={topic} />
+      <LossNotice topic={topic} />
     </Dialog>
   );
 }
 
-/** Warns if the topic is full, and its overflow policy removes another job to accept this one. */
-function EvictionNotice({ topic }: { topic: string }) {
-  const { result } = useDryRun((signal) => call<'getTopic'>(topicPath(topic), { signal }));
-  if (result === undefined) return null;
-  const { overflow, maxMessages } = result.settings.limits;
-  const live = countIn(result, 'all') - result.stats.dead;
-  if (overflow === 'reject' || live < (maxMessages ?? Infinity)) return null;
-  return (
+/** Returns a warning if the topic is full, and its overflow policy removes another job to accept this one. */
+function describeEviction(topic: TopicBody): string | undefined {
+  const { overflow, maxMessages } = topic.settings.limits;
+  const live = countIn(topic, 'all') - topic.stats.dead;
+  if (overflow === 'reject' || live < (maxMessages ?? Infinity)) return undefined;
+  const effect = overflow === 'drop-oldest' ? 'permanently deletes' : 'dead-letters';
+  return `This topic is full, so publishing ${effect} at least one ready job to make room.`;
+}
+
+/** Warns if the publish can lose this job or another one. */
+function LossNotice({ topic }: { topic: string }) {
+  const { result: warning } = useDryRun(async (signal) => {
+    const found = await call<'getTopic'>(topicPath(topic), { signal });
+    return (await findDiscards(found, signal)) ?? describeEviction(found);
+  });
+  return warning === undefined ? null : (
     <p class="banner warn" role="status">
-      This topic is full, so publishing{' '}
-      {overflow === 'drop-oldest' ? 'permanently deletes' : 'dead-letters'} at least one ready job
-      to make room.
+      {warning}
     </p>
   );
 }

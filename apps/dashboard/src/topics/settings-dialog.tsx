@@ -32,6 +32,7 @@ import {
 } from '../components/forms.tsx';
 import { messageOf } from '../components/notices.tsx';
 import { formatCount, percentText } from '../format.ts';
+import { findDiscards } from './discards.ts';
 import { LimitFields, readLimits } from './limit-fields.tsx';
 import { limitChanges } from './limits.tsx';
 import { findLosses } from './losses.ts';
@@ -165,6 +166,17 @@ function throwWithLabels(error: unknown): never {
 
 export const etagOf = ({ number, version }: TopicBody): string => `"${number}-${version}"`;
 
+/** Returns the warnings about stored jobs that the new settings delete, and new jobs that they discard. */
+async function listWarnings(
+  { name, settings: before }: TopicBody,
+  settings: TopicSettingsBody,
+): Promise<string[]> {
+  const losses = await findLosses(name, settings);
+  if (settings.onCopied === before.onCopied) return losses;
+  const discards = await findDiscards({ name, settings });
+  return discards === undefined ? losses : [...losses, discards];
+}
+
 interface Preview {
   /** The request that was previewed. The user can edit the form while the preview loads. */
   readonly body: string;
@@ -196,7 +208,7 @@ export function SettingsDialog(props: Props) {
       body,
       headers: { 'If-Match': etagOf(topic) },
     }).catch(throwWithLabels);
-    if (dryRun) setPreview({ body, settings, losses: await findLosses(topic.name, settings) });
+    if (dryRun) setPreview({ body, settings, losses: await listWarnings(topic, settings) });
     return dryRun ? undefined : 'Settings saved.';
   };
   const losses = preview?.losses ?? [];
@@ -221,6 +233,7 @@ export function SettingsDialog(props: Props) {
             <fieldset key={group.title}>
               <legend>{group.title}</legend>
               <GroupFields group={group} values={topic.settings} />
+              {group.settings.some(({ path }) => path === 'maxFailures') && <TaskNote {...topic} />}
             </fieldset>
           ),
         )}
@@ -240,6 +253,16 @@ export function SettingsDialog(props: Props) {
         ))}
       </div>
     </Dialog>
+  );
+}
+
+/** Explains why a topic allows only one attempt, although no request has set that limit. */
+function TaskNote({ runsTasks, explicitLimits }: TopicBody) {
+  if (!runsTasks || (explicitLimits?.includes('maxFailures') ?? true)) return null;
+  return (
+    <small class="muted">
+      This topic runs Python or Django tasks, so a job has one attempt by default.
+    </small>
   );
 }
 

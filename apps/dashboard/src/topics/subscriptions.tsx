@@ -12,10 +12,11 @@ import {
   textOf,
 } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
-import { Problem } from '../components/notices.tsx';
+import { ManagedNotice, Problem } from '../components/notices.tsx';
 import { formatCount } from '../format.ts';
 import { topicHref } from '../route.ts';
 import { may } from '../session.ts';
+import { describeDiscards } from './discards.ts';
 
 interface Fetched extends Partial<SubscriptionsBody> {
   readonly error?: unknown;
@@ -40,6 +41,8 @@ export function Subscriptions(props: Fetched & { readonly topic: TopicBody }) {
     subscribers = [],
     error,
   } = props;
+  const hasNoTaker = error === undefined && subscribers.length === 0;
+  const discards = hasNoTaker ? describeDiscards(name, { ...props, subscribers }) : undefined;
   const isEmpty = sources.length + subscribers.length === 0;
   return (
     <section class="card" aria-labelledby="subscriptions">
@@ -82,8 +85,8 @@ export function Subscriptions(props: Fetched & { readonly topic: TopicBody }) {
         </div>
       )}
       {settings.onCopied === 'remove-all' && (
-        <p class="muted">
-          This topic only forwards jobs. It discards those that no subscriber takes.
+        <p class={discards === undefined ? 'muted' : 'banner warn'}>
+          {discards ?? 'This topic only forwards jobs. It discards those that no subscriber takes.'}
         </p>
       )}
       {settings.onCopied === 'remove' && (
@@ -111,7 +114,8 @@ function Row({
           <b>
             <Name text={other} />
           </b>
-        </a>
+        </a>{' '}
+        {subscription.managed && <small class="muted">managed by a file</small>}
       </th>
       <td class="wraps wide" data-label="Filter">
         {conditions.length === 0 && match === undefined && <span class="muted">all jobs</span>}
@@ -193,6 +197,7 @@ function SubscribeDialog(props: DialogProps & { topic: string; existing?: Subscr
       submit={submit}
       onClose={props.onClose}
     >
+      {existing?.managed && <ManagedNotice noun="subscription" />}
       {existing === undefined && (
         <Field
           label="Source topic"
@@ -280,6 +285,7 @@ function RemoveDialog(props: DialogProps & SubscriptionBody) {
         already copied are kept.
       </p>
       <ForwardingNotice source={source} />
+      {props.managed && <ManagedNotice noun="subscription" />}
     </Dialog>
   );
 }
