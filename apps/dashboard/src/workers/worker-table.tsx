@@ -13,6 +13,14 @@ const SHOWN_IDS = 3;
 export const heldBy = ({ topics }: WorkerBody): number =>
   topics.reduce((sum, { held }) => sum + held, 0);
 
+/** A running worker can be between two requests, but not for this long. */
+const BETWEEN_REQUESTS_MS = 5000;
+
+/** Returns whether a worker holds jobs or asks for them. The leader lists other workers for a minute. */
+export const isActive = (worker: WorkerBody): boolean =>
+  worker.topics.some(({ held, waiting }) => held > 0 || waiting > 0) ||
+  Date.now() - Date.parse(worker.lastSeenAt) < BETWEEN_REQUESTS_MS;
+
 /** Returns the first `count` items, and a button that reveals the rest. */
 function useFirst<Item>(items: readonly Item[], count: number, noun: string) {
   const [isAll, setAll] = useState(false);
@@ -98,8 +106,11 @@ function Row({ worker, isOneTopic }: { worker: WorkerBody; isOneTopic: boolean }
 
 function Status(worker: WorkerBody) {
   if (heldBy(worker) > 0) return <span class="pill leased">busy</span>;
-  const isWaiting = worker.topics.some(({ waiting }) => waiting > 0);
-  return isWaiting ? <span class="pill good">idle</span> : <span class="pill">inactive</span>;
+  return isActive(worker) ? (
+    <span class="pill good">idle</span>
+  ) : (
+    <span class="pill">inactive</span>
+  );
 }
 
 function Held(props: WorkerBody['topics'][number] & { isOneTopic: boolean }) {

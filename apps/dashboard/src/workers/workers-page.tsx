@@ -7,7 +7,7 @@ import { formatCount, plural } from '../format.ts';
 import { fetchWorkers } from '../observations.ts';
 import { usePoll } from '../polling.ts';
 import { type Query, workersHref } from '../route.ts';
-import { WorkerTable, heldBy } from './worker-table.tsx';
+import { WorkerTable, heldBy, isActive } from './worker-table.tsx';
 
 /**
  * Returns the command that starts a worker. The shell rejects it until the user names a handler, because any stand-in,
@@ -53,16 +53,16 @@ export function WorkersPage({ query }: { query: Query }) {
         </div>
       </div>
       <Problem error={error} />
-      {own?.total === 0 && (
-        <Empty
-          title={all?.total === 0 ? 'No workers are connected.' : 'This topic has no workers.'}
-        >
+      {own && countActive(own) === 0 && (
+        <Empty title={describeAbsence(own, all)}>
           <p>
             A worker appears here as soon as it asks for jobs. Start your application's worker, or
             run this command with your handler in place of <code>{'<program>'}</code>:
           </p>
           <CommandLine line={workLine(topic)} />
-          {all?.total !== 0 && <p>Check whether one of the workers below has the wrong topic.</p>}
+          {own.total === 0 && all?.total !== 0 && (
+            <p>Check whether one of the workers below has the wrong topic.</p>
+          )}
         </Empty>
       )}
       {list && list.total > 0 && workers.length === 0 && (
@@ -87,9 +87,22 @@ function matches({ name, address, topics }: WorkerBody, search: string): boolean
   return texts.some((text) => text.toLowerCase().includes(search.toLowerCase()));
 }
 
-function summaryOf({ workers, total }: WorkerList): string {
-  const held = workers.reduce((sum, worker) => sum + heldBy(worker), 0);
-  return `${plural(total, 'worker')} holding ${plural(held, 'job')}`;
+/** Workers that do not fit in the list count as active. */
+const countActive = ({ workers, total }: WorkerList): number =>
+  total - workers.filter((worker) => !isActive(worker)).length;
+
+function describeAbsence(own: WorkerList, all: WorkerList | undefined): string {
+  if (own.total > 0) return 'No worker is asking for jobs.';
+  return all?.total === 0 ? 'No workers are connected.' : 'This topic has no workers.';
+}
+
+function summaryOf(list: WorkerList): string {
+  const active = countActive(list);
+  const inactive = plural(list.total - active, 'inactive worker');
+  if (active === 0) return inactive;
+  const held = list.workers.reduce((sum, worker) => sum + heldBy(worker), 0);
+  const holding = `${plural(active, 'worker')} holding ${plural(held, 'job')}`;
+  return active === list.total ? holding : `${holding}, and ${inactive}`;
 }
 
 /** Number of names in the summary line of a topic's workers. */
