@@ -1,8 +1,10 @@
 // The table of messages, with a set of columns for each state.
+import type { TopicBody } from '@rrmq/contract/internal';
 import type { ComponentChildren } from 'preact';
 import { Name } from '../components/name.tsx';
 import { formatAge, formatBytes, formatCount, formatDuration, plural } from '../format.ts';
 import { flowHref, messageHref, searchHref } from '../route.ts';
+import { isKeyPaused, usePausedKeys } from '../topics/paused-keys.tsx';
 import { ChildCounts } from './child-counts.tsx';
 import { type Listed, runMsOf, stateOf } from './content.ts';
 import { Moment } from './moment.tsx';
@@ -11,6 +13,8 @@ import { firstLineOf } from './reason.tsx';
 
 interface Row extends Listed {
   readonly topic?: string;
+  /** What is paused in the job's topic, if that is known. */
+  readonly paused?: TopicBody['paused'] | undefined;
 }
 
 interface Column {
@@ -56,15 +60,28 @@ function waitsOf({ topic, waitsFor = [], waitingFor }: Row): ComponentChildren {
   if (named.length === 0) return plural(waitingFor, 'step');
   const more = waitingFor - named.length;
   return [
-    ...named.flatMap(({ name, kind }, index) => [
+    ...named.flatMap(({ name, kind, description }, index) => [
       index > 0 && ', ',
       (kind === 'signal' || kind === 'sleep') && `${kind} `,
       <a key={index} href={searchHref({ topic, waitsFor: name })}>
         <bdi>{name}</bdi>
       </a>,
+      typeof description === 'string' && (
+        <bdi key={`${index} text`}> ({firstLineOf(description)})</bdi>
+      ),
     ]),
     more > 0 && ` and ${formatCount(more)} more`,
   ];
+}
+
+/** Shows the key. The mark comes first, because a long key is clipped. */
+function keyOf(row: Row): ComponentChildren {
+  if (!isKeyPaused(row, row.paused)) return row.key;
+  return (
+    <>
+      <span class="pill warn">paused</span> {row.key}
+    </>
+  );
 }
 
 function runTimeOf(row: Row): string | undefined {
@@ -94,7 +111,7 @@ const COLUMNS = {
     cell: ({ preview, contentType, sizeBytes = 0 }) =>
       code(preview || `${contentType}, ${formatBytes(sizeBytes)}`),
   },
-  key: { title: 'Key', kind: 'clipped', cell: ({ key }) => key },
+  key: { title: 'Key', kind: 'clipped', cell: keyOf },
   dedupId: { title: 'Dedup ID', kind: 'clipped', cell: ({ dedupId }) => dedupId },
   priority: { title: 'Priority', kind: 'number', cell: ({ priority }) => priority },
   step: {
@@ -193,6 +210,7 @@ const renderCell = ({ title, kind, isSelfEvident, cell }: Column, row: Row) => (
 
 /** Lists messages from several topics. */
 export function ResultTable({ messages }: { messages: readonly Listed[] }) {
+  const pauses = usePausedKeys(messages);
   const columns = filledColumns(
     ['state', 'body', 'waits', 'problem', 'key', 'dedupId', 'time'],
     messages,
@@ -214,7 +232,9 @@ export function ResultTable({ messages }: { messages: readonly Listed[] }) {
                   <Name text={topic} /> <span class="unbroken">{row.id}</span>
                 </a>
               </th>
-              {columns.map((column) => renderCell(column, { ...row, topic }))}
+              {columns.map((column) =>
+                renderCell(column, { ...row, topic, paused: pauses.get(topic) }),
+              )}
             </tr>
           ))}
         </tbody>
@@ -224,7 +244,7 @@ export function ResultTable({ messages }: { messages: readonly Listed[] }) {
 }
 
 interface Props {
-  readonly topic: { readonly name: string };
+  readonly topic: Pick<TopicBody, 'name' | 'paused'>;
   readonly state: string;
   readonly messages: readonly Listed[];
   readonly ids: readonly string[];
@@ -232,7 +252,7 @@ interface Props {
 }
 
 export function MessageTable({ topic, state, messages, ids, onChoose }: Props) {
-  const rows = messages.map((each) => ({ ...each, topic: topic.name }));
+  const rows = messages.map((each) => ({ ...each, topic: topic.name, paused: topic.paused }));
   const columns = filledColumns(BY_STATE[state] ?? ANY_STATE, rows);
   const isAll = ids.length === messages.length;
   const toggle = (id: string) =>
