@@ -62,7 +62,7 @@ function reportAfterClose(subject: Subject, outcome: Outcome): void {
 }
 
 export function useSubmission(
-  dialog: RefObject<HTMLDialogElement>,
+  dialog: RefObject<HTMLDialogElement | null>,
   title: string,
 ): State & { readonly run: (submit: Submit) => Promise<void> } {
   const [state, setState] = useState<State>({});
