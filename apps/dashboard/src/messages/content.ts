@@ -98,7 +98,7 @@ export async function checkUnedited(topic: string, known: Message, signal: Abort
   );
 }
 
-/** Formats a message as a line of an export, which omits the fields that reads derive from a reason. */
+/** Formats a message as a line of an export, which omits the fields that reads derive from a reason or from steps. */
 export function exportLineOf(
   { bodyText, resultText, progressText, ...fields }: Message,
   topic: string,
@@ -109,6 +109,7 @@ export function exportLineOf(
     origin: fields.origin && { ...fields.origin, failure: undefined },
     history: fields.history.map(({ at, kind, reason }) => ({ at, kind, reason })),
     failure: undefined,
+    waitsFor: undefined,
   };
   const members = [
     JSON.stringify(exported).slice(1, -1),
