@@ -18,19 +18,27 @@ describe('an outage that has ended', () => {
   const SUCCESSES = Array.from({ length: 300 }, () => 'fine');
   let real: RealNodes;
 
+  /** The outage has two errors, of which one contains an ID and needs quotes in a shell. */
+  function toError(body: unknown): string {
+    if (body === 'unrelated') return 'The card is invalid';
+    return /[05]$/.test(String(body)) ? `The $HOME of ${String(body)} isn't there` : 'It is down';
+  }
+
   async function runJobs(name: string, bodies: readonly string[], verb: 'ack' | 'reject') {
     const topic = real.client.topic(name);
     await topic.publishMany(bodies.map((body) => ({ body })));
     for (let left = bodies.length; left > 0;) {
       const jobs = await topic.receive({ max: 100 });
-      await Promise.all(jobs.map((job) => (verb === 'ack' ? job.ack() : job.reject('It is down'))));
+      await Promise.all(
+        jobs.map((job) => (verb === 'ack' ? job.ack() : job.reject(toError(job.body)))),
+      );
       left -= jobs.length;
     }
   }
 
   async function playOutage(topic: string): Promise<void> {
     const list = () => real.client.problems({ topic, ended: 10 });
-    await runJobs(topic, OUTAGE, 'reject');
+    await runJobs(topic, [...OUTAGE, 'unrelated'], 'reject');
     await until('the alarm', async () => (await list()).total > 0);
     await runJobs(topic, SUCCESSES, 'ack');
     await until('the recovery', async () => {

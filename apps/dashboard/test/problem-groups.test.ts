@@ -92,6 +92,28 @@ it('merges any three filters without adding, losing or repeating a job', () => {
   }
 });
 
+it('merges filters with different causes without adding, losing or repeating a job', () => {
+  const periods: [number, number?][] = [[0, 2], [1, 3], [2]];
+  const all = periods.flatMap((period) =>
+    [undefined, 'A', 'B', 'A\nB'].map((cause): Problem => {
+      const problem = create('x', period);
+      const jobs = { topic: 'a', state: 'dead', ...problem.jobs } as const;
+      return cause === undefined ? problem : Object.assign(problem, { jobs: { ...jobs, cause } });
+    }),
+  );
+  const jobs = [0, 1, 2, 3].flatMap((hour) => ['A', 'B', 'C'].map((error) => `${hour}${error}`));
+  const select = ({ since = '', until = '9', cause }: Partial<Problem['jobs']> = {}) =>
+    jobs.filter(([hour, error = '']) => {
+      const time = at(Number(hour));
+      return since <= time && time < until && (cause?.split('\n').includes(error) ?? true);
+    });
+  for (const three of all.flatMap((a) => all.flatMap((b) => all.map((c) => [a, b, c])))) {
+    const expected = [...new Set(three.flatMap((each) => select(each.jobs)))].toSorted();
+    const selected = listRedrives(three).flatMap((each) => select(each));
+    expect(selected.toSorted()).toEqual(expected);
+  }
+});
+
 it('offers one redrive for overlapping periods', () => {
   const problems = [create('x', [2, 4]), create('y', [1, 3])];
   expect(mergeFilters(problems)).toEqual([create('z', [1, 4]).jobs]);

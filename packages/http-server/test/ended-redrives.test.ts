@@ -207,7 +207,7 @@ describe('an outage that follows a listed problem with another error', () => {
     await run(t, 'nack', 30);
     await pass(t, HOUR_MS, 10 * MINUTE_MS);
     await run(t, 'nack', 1, { reason: 'Invalid address' });
-    expect(await countSelected(t, (await list(t)).problems)).toEqual(['jobs-dying 31']);
+    expect(await countSelected(t, (await list(t)).problems)).toEqual(['jobs-dying 30']);
   });
 });
 
@@ -304,7 +304,7 @@ describe('an ended problem', () => {
     await run(t, 'ack', 20, { name: "it's" });
     const [problem] = (await list(t)).ended?.problems ?? [];
     expect(problem?.command).toBe(
-      `rrmq dead redrive orders -a 'name=it'\\''s' --since ${problem?.jobs?.since} --until ${problem?.endedAt}`,
+      `rrmq dead redrive orders -a 'name=it'\\''s' --since ${problem?.jobs?.since} --until ${problem?.endedAt} --cause Down`,
     );
     const { ended } = await list(t, await bearerOf(t.node, 'publish:orders'));
     expect(ended?.total).toBe(1);

@@ -37,6 +37,7 @@ const UNKNOWN: Count = { count: 0, isComplete: false };
 
 export interface TopicWork {
   readonly stats?: TopicBody['stats'] | undefined;
+  readonly isDeleted?: boolean;
   /** All dead letters, including those that `deadLetterTo` has moved. */
   readonly total: Count;
   /** The dead letters that each filter selects, by the filter's JSON. */
@@ -131,9 +132,10 @@ async function refresh(
     return isFinal ? { ...counted, version } : counted;
   } catch (error) {
     if (reusable && isRecent) return reusable;
-    const total = hasCode(error, 'unknown-topic') ? NONE : UNKNOWN;
+    const isDeleted = hasCode(error, 'unknown-topic');
+    const total = isDeleted ? NONE : UNKNOWN;
     const selected = new Map(filters.map((filter) => [JSON.stringify(filter), total]));
-    return { total, selected, change, reuseUntilMs: performance.now() + RETRY_MS };
+    return { isDeleted, total, selected, change, reuseUntilMs: performance.now() + RETRY_MS };
   }
 }
 
@@ -175,13 +177,13 @@ async function countDead(
   filter: JobFilter | undefined,
   signal: AbortSignal,
 ): Promise<Count> {
-  const { since, until, attribute, key } = filter ?? {};
-  const query = { topic, since, until, attribute, key, ...freshness };
+  const { since, until, attribute, key, cause } = filter ?? {};
+  const query = { topic, since, until, attribute, key, cause, ...freshness };
   // Only the root causes include moved jobs, and start with the newest ones.
   if (mayHaveMoved || (filter !== undefined && stats.dead > SCANNED_MAX)) {
     const found = await call<'listRootCauses'>('dead/causes', { query, signal });
-    const own = found.causes.filter((cause) => cause.topic === topic);
-    const count = own.reduce((sum, cause) => sum + cause.count, found.consequences);
+    const own = found.causes.filter((group) => group.topic === topic);
+    const count = own.reduce((sum, group) => sum + group.count, found.consequences);
     return { count, isComplete: found.complete && isFullyVisible };
   }
   if (filter === undefined || stats.dead === 0)

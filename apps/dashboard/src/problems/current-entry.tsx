@@ -20,7 +20,7 @@ import {
   toJobsLink,
 } from './problem-actions.tsx';
 import { type Group, type Problem, dropRepeats, listRedrives } from './problem-groups.ts';
-import { formatLimit, isCaveat, isSecondary, mergeAdvice, toneOf } from './problem-text.ts';
+import { formatLimit, isSecondary, limitsRedrive, mergeAdvice, toneOf } from './problem-text.ts';
 import { type Thresholds, findThresholds } from './threshold-dialog.tsx';
 
 /** Many blocked keys or schedules each have a line or a button. The rest appear with the details. */
@@ -109,11 +109,14 @@ export function CurrentEntry(props: Props) {
   const advice = mergeAdvice([...steps, ...problems]);
   const ofSteps = new Set(mergeAdvice(steps).map(({ text }) => text));
   const first = advice.filter(
-    (item) => isCaveat(item) || (ofSteps.has(item.text) && !isSecondary(item)),
+    (item) => limitsRedrive(item) || (ofSteps.has(item.text) && !isSecondary(item)),
   );
   const ordered = [...new Set([findBlocker(problems) ?? worst, ...problems])];
   const lines = ordered.filter((each, index) => index < LINES_MAX || steps.includes(each));
-  const past = dropRepeats(ended, ({ kind, name }) => JSON.stringify([kind, name]));
+  // A problem that has returned, as after a failed redrive, needs no second line for its past.
+  const past = dropRepeats([...problems, ...ended], ({ kind, name }) =>
+    JSON.stringify([kind, name]),
+  ).filter(({ endedAt }) => endedAt !== undefined);
   const hidden = problems.length - lines.length;
   const more = hidden > 0 ? plural(hidden, 'more problem') : 'details';
   return (

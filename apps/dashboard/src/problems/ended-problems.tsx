@@ -26,7 +26,7 @@ import {
   listRedrives,
   listRedrivesByTopic,
 } from './problem-groups.ts';
-import { isCaveat, mergeAdvice } from './problem-text.ts';
+import { limitsRedrive, mergeAdvice } from './problem-text.ts';
 
 /** How many ended problems a page loads with each poll, and how many the leader keeps. */
 export const ENDED_POLLED = 50;
@@ -123,9 +123,9 @@ export function EndedProblems({ topic, list }: { topic?: string; list: ProblemLi
   );
 }
 
-/** Is the same for a problem and its recurrences. */
-const toSubject = ({ kind, name, key, schedule, node, error }: Problem): string =>
-  JSON.stringify([kind, name, key, schedule, node, error]);
+/** Is the same for a problem and its recurrences, even if their errors contain different IDs. */
+const toSubject = ({ kind, name, key, schedule, node, error, jobs }: Problem): string =>
+  JSON.stringify([kind, name, key, schedule, node, jobs?.cause ?? error]);
 
 interface EntryProps {
   /** Latest first. */
@@ -137,6 +137,7 @@ interface EntryProps {
 
 const STATES = {
   trivial: { tone: '', status: 'Resolved' },
+  deleted: { tone: '', status: 'Topic deleted' },
   counting: { tone: '', status: 'Counting dead letters…' },
   unknown: { tone: 'warn', status: 'May need a redrive' },
   waiting: { tone: 'warn', status: 'Needs a redrive' },
@@ -160,7 +161,9 @@ function Unfinished({ states }: { states: readonly State[] }) {
 
 function findState(problems: Group, work: TopicWork | undefined): State {
   const redrives = listRedrives(problems);
-  if (redrives.length === 0) return 'trivial';
+  const codes = problems.flatMap(({ adviceItems }) => adviceItems.map(({ code }) => code));
+  if (redrives.length === 0) return codes.includes('topic-deleted') ? 'deleted' : 'trivial';
+  if (work?.isDeleted) return 'deleted';
   const selected = sumSelected(work, redrives);
   if (selected === undefined) return 'counting';
   if (selected.count > 0) return 'waiting';
@@ -171,14 +174,15 @@ function EndedEntry({ problems, linesMax, work, onChange }: EntryProps) {
   const [{ topic, endedAt = '' }] = problems;
   const [since = endedAt] = problems.map((each) => each.since).toSorted();
   const state = findState(problems, work);
-  const isOpen = state !== 'trivial' && state !== 'finished';
-  const selected = state === 'trivial' ? undefined : sumSelected(work, listRedrives(problems));
+  const hasRedrive = state !== 'trivial' && state !== 'deleted';
+  const isOpen = hasRedrive && state !== 'finished';
+  const selected = hasRedrive ? sumSelected(work, listRedrives(problems)) : undefined;
   const [primary, ...buttons] = isOpen ? listRedriveButtons(problems, work, onChange) : [];
   const links = isOpen ? rankRedrives(problems, work).slice(0, 1).map(toJobsLink) : [];
   const advice = mergeAdvice(problems.filter(({ action }) => action === 'redrive'));
   const hasOthers = !work?.total.isComplete || work.total.count > (selected?.count ?? 0);
-  const caveat = hasOthers ? advice.filter(isCaveat) : [];
-  const steps = isOpen ? advice.filter((each) => !isCaveat(each)) : [];
+  const caveat = hasOthers ? advice.filter(limitsRedrive) : [];
+  const steps = isOpen ? advice.filter((each) => !limitsRedrive(each)) : [];
   const renderRepeats = (problem: Problem) => {
     const count = problems.filter((each) => toSubject(each) === toSubject(problem)).length;
     return count > 1 && ` This happened ${count === 2 ? 'twice' : plural(count, 'time')}.`;
@@ -207,7 +211,7 @@ function EndedEntry({ problems, linesMax, work, onChange }: EntryProps) {
           </p>
         )}
       </div>
-      {topic !== undefined && state !== 'trivial' && (
+      {topic !== undefined && hasRedrive && (
         <div class="next">
           <div class="affected">
             {state === 'finished' && <p class="all-clear">Its redrive has no jobs left</p>}

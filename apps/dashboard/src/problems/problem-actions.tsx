@@ -84,6 +84,16 @@ function describeJobs({ attribute }: JobFilter): string {
   return name === undefined ? 'jobs' : `“${printable(name)}” jobs`;
 }
 
+/** A button has room for the start of one error. */
+const CAUSE_LENGTH_MAX = 24;
+
+function describeCause({ cause }: JobFilter): string {
+  if (cause === undefined) return '';
+  const [first = ''] = cause.split('\n');
+  const start = first.slice(0, CAUSE_LENGTH_MAX);
+  return ` with “${printable(start)}${start === cause ? '' : '…'}”`;
+}
+
 export const toJobsLink = (filter: JobFilter): Control => ({
   text: `View ${STATE_WORDS[filter.state]}${describeJobs(filter)}`,
   href: jobsHref(filter),
@@ -161,8 +171,11 @@ export function listRedriveButtons(
     caveat: caveat.length > 0 ? <Advice items={caveat} problems={problems} /> : undefined,
     topicTotal: findTotal(work),
   };
+  const hasOneCause = new Set(filters.map(({ cause }) => cause)).size === 1;
+  const describe = (query: JobFilter): string =>
+    hasOneCause ? describeJobs(query) : describeJobs(query) + describeCause(query);
   return filters.map((query) => ({
-    text: `Redrive ${filters.length === 1 ? 'jobs' : describeJobs(query)}`,
+    text: `Redrive ${filters.length === 1 ? 'jobs' : describe(query)}`,
     run: () => onChange({ action: 'redrive', query, outage }),
   }));
 }

@@ -17,10 +17,10 @@ export function formatLimit({ threshold }: Problem): string | undefined {
   return (setting.kind === 'fraction' ? percentText : formatSpan)(threshold.limit);
 }
 
-const namesStart = ({ code }: AdviceItem): boolean =>
-  code === 'outage-start' || code === 'missed-start';
+const dependsOnStart = ({ code }: AdviceItem): boolean =>
+  code === 'outage-start' || code === 'missed-start' || code === 'other-errors';
 
-/** Returns each item of advice once. Of those that name the start of a redrive, the earliest is kept. */
+/** Returns each item of advice once. Of those that depend on the start of a redrive, the earliest is kept. */
 export function mergeAdvice(problems: readonly Problem[]): AdviceItem[] {
   const startOf = ({ jobs }: Problem): string => jobs?.since ?? '';
   const byStart = problems
@@ -28,7 +28,9 @@ export function mergeAdvice(problems: readonly Problem[]): AdviceItem[] {
     .flatMap(({ adviceItems }) => adviceItems);
   const items = problems
     .flatMap(({ adviceItems }) => adviceItems)
-    .map((item) => (namesStart(item) && byStart.find(({ code }) => code === item.code)) || item);
+    .map(
+      (item) => (dependsOnStart(item) && byStart.find(({ code }) => code === item.code)) || item,
+    );
   return dropRepeats(items, ({ text }) => text);
 }
 
@@ -39,3 +41,7 @@ export const isSecondary = ({ code }: AdviceItem): boolean =>
 /** Returns whether advice says that a redrive may miss the start of its outage. */
 export const isCaveat = ({ code }: AdviceItem): boolean =>
   code === 'missed-start' || code === 'review-earlier';
+
+/** Returns whether advice says that a redrive may not select exactly the jobs of its outage. */
+export const limitsRedrive = (item: AdviceItem): boolean =>
+  isCaveat(item) || item.code === 'other-errors';

@@ -165,8 +165,10 @@ const clusterProblemSchema = object({
             'outage-start',
             'missed-start',
             'review-earlier',
+            'other-errors',
+            'topic-deleted',
           ]),
-          '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. Later releases can add codes.',
+          '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. `other-errors` says that `jobs` leaves out or includes deaths with other errors. `topic-deleted` marks an ended problem whose topic is gone. Later releases can add codes.',
         ],
         text: anyString,
       }),
@@ -188,10 +190,11 @@ const clusterProblemSchema = object({
       attribute: anyString.exactOptional(),
       key: anyString.exactOptional(),
       waitsFor: anyString.exactOptional(),
+      cause: anyString.exactOptional(),
       since: timeSchema.exactOptional(),
       until: timeSchema.exactOptional(),
     }).exactOptional(),
-    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages. An ended problem adds `until`, which excludes those of later ones.',
+    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages, and `cause` those with unrelated errors. An ended problem adds `until`, which excludes those of later ones.',
   ],
   threshold: [
     object({
@@ -225,7 +228,7 @@ const problemListSchema = object({
       total: [integer, 'Number of ended problems that the leader remembers.'],
       completeSince: [timeSchema, 'Problems that ended before this time may be missing.'],
     }).exactOptional(),
-    "The problems that ended in the last day, if the request has `ended`. They are kept in the leader's memory.",
+    'The problems that ended in the last day, if the request has `ended`. They are kept in memory, and those of failing or dying jobs outlast a change of leader.',
   ],
 });
 

@@ -14,6 +14,7 @@ import {
 } from '../schemas/fields.ts';
 import { headers } from '../schemas/headers.ts';
 import {
+  CAUSES_BYTES_MAX,
   KEY_BYTES_MAX,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
@@ -332,9 +333,9 @@ export const v1Parameters = {
   cause: {
     in: 'query',
     name: 'cause',
-    schema: shortText(SEARCH_BYTES_MAX),
+    schema: shortText(CAUSES_BYTES_MAX),
     summary:
-      'Select only the group of failed messages that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers.',
+      'Select only the group of failed messages that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers. To select several groups, put each on its own line.',
   },
   messageKey: {
     in: 'query',

@@ -186,6 +186,7 @@ export {
 } from '../text/json-source.ts';
 export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages/lease-token.ts';
 export {
+  CAUSES_BYTES_MAX,
   BATCH_WAIT_MS_MAX,
   CONFLICT_STEP_PREFIX,
   THROWN_AFTER_BYTES_MAX,

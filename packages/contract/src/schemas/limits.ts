@@ -122,6 +122,9 @@ export const TOKEN_LENGTH = 38;
 /** Maximum length of a search string. It fits the longest key or failure reason. */
 export const SEARCH_BYTES_MAX = 512;
 
+/** Maximum length of a list of causes. It fits in the request line of a usual proxy. */
+export const CAUSES_BYTES_MAX = 4096;
+
 /** Maximum size of a body preview, so that a page of 1,000 previews is about 1 MB. */
 export const PREVIEW_BYTES_MAX = 1024;
 

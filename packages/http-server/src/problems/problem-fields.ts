@@ -36,14 +36,6 @@ export const listAdvice = (advice: Fields['advice']): readonly AdviceItem[] =>
 export const FIX_FAILURES = fix('Fix the cause of the failures.');
 export const REDRIVE = recover('Then redrive the dead letters.');
 
-export const describeMissedStart = (since: string): AdviceItem[] => [
-  {
-    code: 'missed-start',
-    text: `The outage may have begun before this leader took over, so jobs that died before ${since} are not included.`,
-  },
-  { code: 'review-earlier', text: 'Review those too.' },
-];
-
 export function renderFields(
   fields: Fields,
   hasEnded: boolean,

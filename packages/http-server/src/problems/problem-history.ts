@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
-import { type Redrive, noteDeaths, widenRedrive } from './ended-redrives.ts';
-import type { Check, Problem } from './problems.ts';
+import { type Redrive, updateRedrive, widenRedrive } from './ended-redrives.ts';
+import { type Check, type Problem, toProblemKey } from './problems.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -9,7 +9,7 @@ const ENDED_MAX = 1000;
 
 /** A problem as it was at its worst. */
 interface RecordedProblem extends Problem {
-  readonly redrive: Redrive | undefined;
+  redrive: Redrive | undefined;
 }
 
 export interface EndedProblem extends RecordedProblem {
@@ -17,10 +17,13 @@ export interface EndedProblem extends RecordedProblem {
   readonly endedAt: number;
 }
 
-/** Logs the start and the end of each problem, and remembers those that ended in the last day. */
+/**
+ * Logs the start and the end of each problem, and remembers those that ended in the last day. A
+ * follower silently remembers its outages, so that it can offer their redrives once it leads.
+ */
 export class ProblemHistory {
   readonly #log: Logger;
-  /** The listed problems by ID. */
+  /** The listed problems by `toKey`. */
   readonly #open = new Map<string, RecordedProblem>();
   #ended: readonly EndedProblem[] = [];
   #term = 0;
@@ -40,42 +43,54 @@ export class ProblemHistory {
     return this.#completeSince;
   }
 
-  observe(check: Check): void {
-    const { term, now, problems } = check;
+  observe({ term, now, problems, outages = [], findDeaths }: Check): void {
     if (term !== this.#term) {
-      // A former leader cannot tell when its problems end.
-      this.#open.clear();
+      // Only the leader can tell when the other problems end.
+      for (const [key, { redrive }] of this.#open)
+        if (redrive === undefined) this.#open.delete(key);
       this.#term = term;
       this.#completeSince = now;
     }
-    const listed = new Set(problems.map(({ id }) => id));
-    const gone = [...this.#open.values()].filter(({ id }) => !listed.has(id));
-    for (const problem of gone) {
-      this.#open.delete(problem.id);
+    const current = term === 0 ? outages : problems;
+    const listed = new Set(current.map(toKey));
+    const gone: EndedProblem[] = [];
+    for (const [key, problem] of this.#open) {
+      if (listed.has(key)) continue;
+      this.#open.delete(key);
+      gone.push({ ...problem, endedAt: now });
       const text = `Problem ended: ${problem.fields.summary}`;
-      this.#log.info({ event: 'problem-ended', problem: toLogFields(problem) }, text);
+      if (term > 0) this.#log.info({ event: 'problem-ended', problem: toLogFields(problem) }, text);
     }
-    for (const problem of problems) this.#update(problem, check);
-    const ended = [
-      ...gone.map((each) => ({ ...each, redrive: noteDeaths(each.redrive, check), endedAt: now })),
-      ...this.#ended,
-    ];
+    for (const problem of current) this.#update(problem);
+    const ended = [...gone, ...this.#ended];
     const droppedAt = ended[ENDED_MAX]?.endedAt ?? 0;
     this.#completeSince = Math.max(this.#completeSince, droppedAt, now - DAY_MS);
     this.#ended = ended.slice(0, ENDED_MAX).filter(({ endedAt }) => endedAt > now - DAY_MS);
+    for (const problem of this.#ended) {
+      const { redrive, endedAt } = problem;
+      const deaths = redrive && findDeaths?.(redrive.topic.number);
+      if (redrive && deaths) problem.redrive = updateRedrive(redrive, endedAt, deaths);
+    }
   }
 
-  #update(problem: Problem, check: Check): void {
-    const known = this.#open.get(problem.id);
-    if (known === undefined) {
+  #update(problem: Problem): void {
+    const key = toKey(problem);
+    const known = this.#open.get(key);
+    if (known?.id !== problem.id && this.#term > 0) {
       const text = `Problem started: ${problem.fields.summary}`;
       this.#log.warn({ event: 'problem-started', problem: toLogFields(problem) }, text);
     }
     const worst = known !== undefined && isMilder(problem, known) ? known : problem;
-    const redrive = noteDeaths(widenRedrive(known?.redrive, problem), check);
-    this.#open.set(problem.id, { ...worst, redrive });
+    const redrive = widenRedrive(known?.redrive, problem);
+    this.#open.set(key, { ...worst, id: problem.id, redrive });
   }
 }
+
+/** An outage stays the same when a change of leader gives its problem a new ID. */
+const toKey = (problem: Problem): string =>
+  problem.outage === undefined
+    ? problem.id
+    : `${problem.outage.topic.number} ${toProblemKey(problem)}`;
 
 function isMilder({ fields, extent }: Problem, known: Problem): boolean {
   const before = known.fields;

@@ -5,18 +5,25 @@ import { NotInLog } from '@rrmq/raft';
 import type { Grant } from '../access/tokens.ts';
 import type { ServingNode } from '../node/serving-node.ts';
 import { schedulesAfter } from '../observations/scheduled-jobs.ts';
-import { findDeadLetterTopics } from '../selecting/parked-jobs.ts';
 import { type Scan, topicsFrom } from '../selecting/scanning.ts';
 import { findNodeFaults, findScheduleFault } from './cluster-faults.ts';
+import type { DeathLog } from './death-log.ts';
 import { findDyingJobs } from './dying-jobs.ts';
 import { findFailingJobs } from './failing-jobs.ts';
 import { DEPLOY_MS, type Finding } from './finding.ts';
+import { OutageDeaths } from './outage-deaths.ts';
 import { OutageStarts } from './outage-starts.ts';
 import { findStalls } from './stalled-topics.ts';
 import { findUnfinishedRestore } from './unfinished-restore.ts';
 
 /** Interval between checks while no client asks. The checks date the problems that the state has no time for. */
 const CHECK_MS = 10_000;
+
+/** No client asks a follower. During a grace period, it checks again this long after its list has become outdated. */
+const RECHECK_MS = 100;
+
+/** How long one check reads dead letters. The next check continues. */
+const DEATHS_READ_MS = 1000;
 
 /** A list is reused for at least this long, and longer if it took many reads. That bounds the cost of frequent requests. */
 const REUSE_MS_MIN = 1000;
@@ -54,10 +61,12 @@ export interface Check {
   readonly term: number;
   readonly now: number;
   readonly problems: readonly Problem[];
+  /** On a follower, the problems of failing and dying jobs that it would list as the leader. */
+  readonly outages?: readonly Problem[];
   /** Returns the latest time at which a worker is known to have served a topic, or 0. */
   readonly findAttendance?: (topic: string) => number;
-  /** Returns when a job of a topic last died, if that was recent and the topic can have dead letters. */
-  readonly findLastDeath?: (topic: string) => number | undefined;
+  /** Returns the deaths of a topic that has had an outage in the last day. */
+  readonly findDeaths?: (topicNumber: number) => DeathLog | undefined;
 }
 
 type CheckListener = (check: Check) => void;
@@ -93,6 +102,7 @@ export class Problems {
   readonly #timer: NodeJS.Timeout;
   readonly #topics = new Map<number, Watched>();
   readonly #outages = new OutageStarts();
+  readonly #deaths = new OutageDeaths();
   /** The numbers of the topics that the next check must read. */
   readonly #due = new Set<number>();
   /** The findings of the latest check, including those that are within their grace period. */
@@ -102,6 +112,8 @@ export class Problems {
   #listed: readonly Problem[] = [];
   #reuse = { term: -1, from: 0, until: 0 };
   #leadsSince = 0;
+  #watchesSince = 0;
+  #recheck: NodeJS.Timeout | undefined;
   /** Until this log time, jobs may fail or stall because of the disks. */
   #impairedUntil = 0;
   #checking: Promise<void> | undefined;
@@ -110,21 +122,24 @@ export class Problems {
   constructor(node: ServingNode, onCheck?: CheckListener) {
     this.#node = node;
     this.#onCheck = onCheck;
-    this.#timer = setInterval(() => {
-      this.list().catch((error: unknown) => {
-        // A follower cannot read messages while it installs a snapshot.
-        if (!(error instanceof NotInLog))
-          node.log.warn({ err: error }, 'failed to check for problems');
-      });
-    }, CHECK_MS).unref();
+    this.#timer = setInterval(() => this.#checkInBackground(), CHECK_MS).unref();
+  }
+
+  #checkInBackground(): void {
+    this.list().catch((error: unknown) => {
+      // A follower cannot read messages while it installs a snapshot.
+      if (!(error instanceof NotInLog))
+        this.#node.log.warn({ err: error }, 'failed to check for problems');
+    });
   }
 
   stop(): void {
     this.#isStopped = true;
     clearInterval(this.#timer);
+    clearTimeout(this.#recheck);
   }
 
-  /** Returns the problems, worst first. Only the leader finds any. */
+  /** Returns the problems, worst first. Only the leader lists any. */
   async list(): Promise<readonly Problem[]> {
     await this.#checking;
     const { group, queue } = this.#node;
@@ -136,7 +151,7 @@ export class Problems {
       this.#checking ??= this.#check(leaderTerm, now).finally(() => (this.#checking = undefined));
       await this.#checking;
     }
-    return this.#listed;
+    return this.#reuse.term > 0 ? this.#listed : [];
   }
 
   /** `term` is 0 on a node that is not the leader. */
@@ -146,7 +161,10 @@ export class Problems {
     if (isNewTerm) {
       this.#found.clear();
       this.#leadsSince = now;
-      for (const watched of this.#topics.values()) watched.hasChanged = true;
+      for (const [number, watched] of this.#topics) {
+        watched.hasChanged = true;
+        this.#due.add(number);
+      }
     }
     const { lookups } = scheduledJobs;
     const findings: Finding[] = [];
@@ -160,6 +178,7 @@ export class Problems {
     this.#topicFindings = findings.filter(({ fields }) => fields.topic !== undefined);
     this.#record(findings, now, isNewTerm);
     this.#outages.forgetEnded(now, (number) => this.#topics.get(number)?.readAt === now);
+    this.#deaths.forgetUnused(now);
     const costMs =
       this.#due.size * REUSE_MS_PER_TOPIC +
       this.#node.queue.schedules.size * REUSE_MS_PER_SCHEDULE +
@@ -168,17 +187,12 @@ export class Problems {
     const until = now + Math.min(Math.max(costMs, REUSE_MS_MIN), REUSE_MS_MAX);
     this.#reuse = { term, from: now, until };
     const findAttendance = (topic: string): number => this.#findAttendance(topic, now);
-    const findLastDeath = (topic: string) => this.#findLastDeath(topic, now);
-    this.#onCheck?.({ term, now, problems: this.#listed, findAttendance, findLastDeath });
-  }
-
-  #findLastDeath(name: string, now: number): number | undefined {
-    const { queue } = this.#node;
-    const topic = queue.topic(name);
-    if (topic === undefined) return undefined;
-    const hasNone =
-      queue.stats(name)?.dead === 0 && findDeadLetterTopics(queue, topic).length === 0;
-    return hasNone ? undefined : queue.obstacles.deaths(name, now)?.examples.at(-1)?.at;
+    const findDeaths = (topicNumber: number) => this.#deaths.find(topicNumber);
+    const listed = term > 0 ? { problems: this.#listed } : { problems: [], outages: this.#listed };
+    this.#onCheck?.({ term, now, ...listed, findAttendance, findDeaths });
+    clearTimeout(this.#recheck);
+    if (term === 0 && this.#found.size > this.#listed.length)
+      this.#recheck = setTimeout(() => this.#checkInBackground(), until - now + RECHECK_MS).unref();
   }
 
   #findAttendance(name: string, now: number): number {
@@ -202,22 +216,24 @@ export class Problems {
       if (isLeader && finding !== undefined) findings.push(finding);
       yield;
     }
-    if (!isLeader) return;
-    const faults = yield* findNodeFaults(this.#node, now);
-    findings.push(...faults.findings);
-    if (faults.isImpaired) this.#impairedUntil = now + DEPLOY_MS;
-    const restore = findUnfinishedRestore(this.#node);
-    if (restore !== undefined) findings.push(restore);
+    if (isLeader) {
+      const faults = yield* findNodeFaults(this.#node, now);
+      findings.push(...faults.findings);
+      if (faults.isImpaired) this.#impairedUntil = now + DEPLOY_MS;
+      const restore = findUnfinishedRestore(this.#node);
+      if (restore !== undefined) findings.push(restore);
+    }
     if (isDamaged) for (const finding of this.#topicFindings) findings.push(finding);
     if (isDamaged || queue.restoring() !== undefined) return;
-    yield* this.#noteChanges();
+    yield* this.#noteChanges(now);
+    const endsMs = performance.now() + DEATHS_READ_MS;
     for (const number of this.#due) {
-      findings.push(...this.#examine(number, now));
+      findings.push(...(yield* this.#examine(number, { isLeader, now, endsMs })));
       yield;
     }
   }
 
-  *#noteChanges(): Scan<void> {
+  *#noteChanges(now: number): Scan<void> {
     const { queue } = this.#node;
     const note = (number: number, name: string): void => {
       const known = this.#topics.get(number);
@@ -229,13 +245,17 @@ export class Problems {
     for (const [number, name] of changed ?? []) note(number, name);
     if (changed !== undefined) return;
     this.#topics.clear();
+    this.#watchesSince = now;
     for (const { number, name } of topicsFrom(queue, 1)) {
       note(number, name);
       yield;
     }
   }
 
-  #examine(number: number, now: number): readonly Finding[] {
+  *#examine(
+    number: number,
+    { isLeader, now, endsMs }: { isLeader: boolean; now: number; endsMs: number },
+  ): Scan<readonly Finding[]> {
     const node = this.#node;
     const watched = this.#topics.get(number);
     if (watched !== undefined && isDormant(watched, now)) return watched.findings;
@@ -258,15 +278,21 @@ export class Problems {
       topic,
       stats,
       now,
+      isLeader,
       leadsSince: this.#leadsSince,
+      watchesSince: this.#watchesSince,
       attendedAt,
       outages: this.#outages,
     };
     if (watched.hasChanged || stats.leased > 0) watched.changedAt = now;
-    const failing = [...findFailingJobs(examined), ...findDyingJobs(examined)];
-    const stalls = findStalls(examined);
-    if (stats.ready + stats.leased + failing.length + stalls.length === 0) this.#due.delete(number);
-    Object.assign(watched, { hasChanged: false, readAt: now, findings: [...failing, ...stalls] });
+    const found = [...findFailingJobs(examined), ...findDyingJobs(examined)];
+    const stalls = isLeader ? findStalls(examined) : [];
+    const failing = yield* this.#deaths.select(examined, found, watched.findings, endsMs);
+    const findings = [...failing.filter(({ outage }) => isLeader || outage), ...stalls];
+    const isReading = this.#deaths.find(number)?.isComplete === false;
+    const mayStall = isLeader && stats.ready + stats.leased > 0;
+    if (!mayStall && !isReading && findings.length === 0) this.#due.delete(number);
+    Object.assign(watched, { hasChanged: isReading, readAt: now, findings });
     return watched.findings;
   }
 
@@ -275,7 +301,7 @@ export class Problems {
     const listed = new Set<string | undefined>(this.#listed.map(({ id }) => id));
     const graceEnds = findSharedGraceEnds(this.#found.values());
     for (const finding of findings) {
-      const key = JSON.stringify([finding.fields.kind, finding.fields.topic, finding.variant]);
+      const key = toProblemKey(finding);
       const known = this.#found.get(key);
       const isSymptom =
         SYMPTOMS.has(finding.fields.kind) && (finding.lastAt ?? now) <= this.#impairedUntil;
@@ -306,6 +332,9 @@ function withThreshold(finding: Finding, value: number): Finding['fields'] {
   if (setting === undefined || value < limit) return fields;
   return { ...fields, threshold: { setting, limit, value } };
 }
+
+export const toProblemKey = ({ fields, variant }: Finding): string =>
+  JSON.stringify([fields.kind, fields.topic, variant]);
 
 const toTopicKey = ({ fields }: Finding): string => JSON.stringify([fields.kind, fields.topic]);
 

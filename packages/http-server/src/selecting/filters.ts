@@ -100,7 +100,7 @@ export function createFilter(fields: FilterFields, queue: QueueView, isChange = 
   const onFailures = (test: Matcher): Matcher =>
     asksForSteps ? (peeked, number) => test(withStepFailures(queue, peeked), number) : test;
   if (reason !== undefined) tests.push(onFailures(matchLastFailure(queue, reason)));
-  if (cause !== undefined) tests.push(onFailures(matchCause(queue, cause)));
+  if (cause !== undefined) tests.push(onFailures(matchCauses(queue, cause.split('\n'))));
   if (search !== undefined) {
     const test = matchText(queue, search, searchIn);
     const inSteps: Matcher = (peeked, number) => {
@@ -135,17 +135,20 @@ export const originalDedupId = ({ message }: PeekedMessage): string | undefined 
   message.job?.links?.original?.dedupId ?? message.dedupId;
 
 /** Matches the pattern of a group, or one exact line. A cause without `*` therefore never selects other IDs or numbers. */
-function matchCause(queue: QueueView, cause: string): Matcher {
-  const isPattern = cause.includes('*');
+function matchCauses(queue: QueueView, causes: readonly string[]): Matcher {
+  // An empty line would select the messages that have never failed.
+  const wanted = new Set(causes.filter((cause) => cause !== ''));
+  const patterns = new Set(causes.filter((cause) => cause.includes('*')));
   return (peeked) => {
     const { line, pattern } = findCause(peeked, queue);
-    return cause === pattern || cause === (isPattern ? withAnyCode(pattern) : line);
+    if (wanted.has(pattern) || (wanted.has(line) && !patterns.has(line))) return true;
+    return patterns.size > 0 && patterns.has(withAnyCode(pattern));
   };
 }
 
 /** Lets a text search find a group by its name, which need not be a part of any reason. Plain words skip this work. */
 const matchGroupName = (queue: QueueView, search: string): Matcher =>
-  /[*:;(…]/.test(search) ? matchCause(queue, search) : () => false;
+  /[*:;(…]/.test(search) ? matchCauses(queue, [search]) : () => false;
 
 /** Searches the messages, codes and causes of the last failure. */
 function matchLastFailure(queue: QueueView, search: string): Matcher {

@@ -75,6 +75,8 @@ export function obstaclesViewOf(state: QueueState, read: Read): ObstaclesView {
     failedSteps: (name) =>
       inTopic(name, ({ attemptCounts }) => readable(attemptCounts).failedSteps) ?? 0,
     deaths: (name, now) => inTopic(name, ({ deathCounts }) => readable(deathCounts).read(now)),
+    deathPeriods: (name) =>
+      inTopic(name, ({ deathCounts }) => readable(deathCounts).readPeriods()) ?? [],
     longestWait: (name) => inTopic(name, findLongestWait),
     refusingSubscriber: (name) => inTopic(name, (topic) => findRefusingSubscriber(state, topic)),
   };

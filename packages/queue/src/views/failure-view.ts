@@ -56,6 +56,17 @@ export interface DeathBurst {
   readonly followsSuccess: boolean;
 }
 
+/** Consecutive deaths, usually those of a few seconds. Times are log times. */
+export interface DeathPeriod {
+  /** The start of the streak of deaths, which a pause or a run of successes ends. */
+  readonly streakAt: number;
+  readonly firstAt: number;
+  readonly lastAt: number;
+  readonly died: number;
+  /** Dead letters are ordered by sequence, so a search for these jobs can start here. */
+  readonly lowestSequence: number;
+}
+
 /** The deaths among the recent jobs of a topic. */
 export interface RecentDeaths {
   readonly jobs: number;

@@ -29,6 +29,10 @@ export function parseText(text: string): string {
   throw new InvalidArgumentError('It must not be empty.');
 }
 
+/** The filter has one cause on each line. */
+const addCause = (text: string, earlier: string | undefined): string =>
+  earlier === undefined ? parseText(text) : `${earlier}\n${parseText(text)}`;
+
 export const addAllTopics = (command: RrmqCommand): RrmqCommand =>
   command.option('--all-topics', 'Include every topic that your token allows');
 
@@ -61,8 +65,8 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
     )
     .option(
       '--cause <text>',
-      'Only include the group with this reason in `rrmq dead causes` (default: any cause)',
-      parseText,
+      'Only include the group with this reason in `rrmq dead causes`; repeat it for several groups (default: any cause)',
+      addCause,
     )
     .option('-k, --key <key>', 'Only include jobs with this key (default: any key)', parseKey)
     .option(

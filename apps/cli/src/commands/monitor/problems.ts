@@ -36,7 +36,7 @@ unless you pass --check. Without a leader, the command always fails.
 
 With --ended, a problem that left dead letters has a command that redrives only
 the jobs of that outage. Piped output adds the end time and that command. The
-leader keeps ended problems in memory, so the output says since when the list is
+nodes keep ended problems in memory, so the output says since when the list is
 complete. Piped and JSON output say that on standard error. --check still judges
 only the current problems.
 
