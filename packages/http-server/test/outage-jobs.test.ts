@@ -284,6 +284,30 @@ it('shows the errors of an outage only to a token that may read every topic with
   }
 });
 
+it('still tells errors apart after hours in which many kinds of jobs have died', async () => {
+  await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
+  await run(t, 30, 'first', TIMEOUT);
+  await recover(t);
+  await t.ok('PATCH', 'topics/orders', { alerts: { maxDeadShare: null } });
+  const messages = Array.from({ length: 50 }, (_, n) => ({
+    body: 'card',
+    attributes: { name: `shop ${n}` },
+  }));
+  for (let round = 0; round < 54; round += 1) {
+    await t.ok('POST', 'topics/orders/messages', { messages });
+    await settle(t, 50, CARD);
+    await pass(t, 5 * MINUTE_MS, 5 * MINUTE_MS);
+  }
+  await pass(t, HOUR_MS, HOUR_MS);
+  await run(t, 100);
+  await run(t, 50, 'outage', REFUSED);
+  await t.ok('PATCH', 'topics/orders', { alerts: { maxDeadShare: 0.1 } });
+  await pass(t, MINUTE_MS);
+  const { problems } = await list(t);
+  expect(await selectAll(t, problems)).toEqual([{ outage: 50 }]);
+  expect(await selectAll(t, await listEnded(t))).toEqual([{ first: 30 }]);
+});
+
 it('selects several groups with one cause on each line, and none with an empty line', async () => {
   await using t = await JobCalls.start({ maxFailures: 1 });
   await run(t, 1, 'card', CARD);

@@ -9,13 +9,14 @@ import { type Scan, stillExists } from '../selecting/scanning.ts';
 import { SCAN_BATCH } from '../selecting/selection.ts';
 
 const MINUTE_MS = 60_000;
+const HOUR_MS = 3_600_000;
 
 /** An ended problem is listed for this long, and needs the deaths since its end. */
 const KEPT_MS = 86_400_000;
 
 /**
- * Beyond this many tallies, further deaths are no longer told apart by their minute. Beyond twice
- * as many, which take about 2 MB, their causes are dropped too.
+ * Bounds the memory of a log. At half as many tallies, the older ones are joined by hour. At this
+ * many, new ones are no longer split by minute, and at twice as many they lose their causes too.
  */
 const TALLIES_MAX = 2500;
 
@@ -26,12 +27,12 @@ export interface DeathTally {
   readonly name: string | undefined;
   /** The topic that stores the jobs. */
   readonly holder: string;
-  count: number;
-  firstAt: number;
-  lastAt: number;
+  readonly count: number;
+  readonly firstAt: number;
+  readonly lastAt: number;
   /** The range of the sequences that the jobs were published with, which a redrive keeps. */
-  lowestJob: number;
-  highestJob: number;
+  readonly lowestJob: number;
+  readonly highestJob: number;
 }
 
 /** A scan of one topic for the deaths from `since` through `through`. */
@@ -116,8 +117,13 @@ export class DeathLog {
     if (queue.time > covered.through) this.#edge = new Set();
     covered.through = Math.max(covered.through, queue.time);
     const keptSince = Math.min(this.#neededSince, queue.time - KEPT_MS);
-    for (const [key, { lastAt }] of this.#tallies)
-      if (lastAt < keptSince) this.#tallies.delete(key);
+    const isCrowded = this.#tallies.size >= TALLIES_MAX / 2;
+    for (const [key, tally] of Array.from(this.#tallies)) {
+      const isJoined = isCrowded && tally.lastAt < queue.time - HOUR_MS;
+      if (isJoined || tally.lastAt < keptSince) this.#tallies.delete(key);
+      if (isJoined && tally.lastAt >= keptSince)
+        this.#merge(toKey(tally, `hour ${Math.floor(tally.firstAt / HOUR_MS)}`), tally);
+    }
   }
 
   *#runPasses(queue: QueueView, topic: TopicView, endsMs: number): Scan<void> {
@@ -150,26 +156,27 @@ export class DeathLog {
     const hasRoom =
       this.#tallies.size < 2 * TALLIES_MAX || this.#tallies.has(toKey(described, minute));
     const group = hasRoom ? described : { cause: undefined, name: undefined, holder };
-    const key = toKey(group, minute);
     const original = job?.links?.original?.sequence ?? sequence;
-    const tally = this.#tallies.get(key) ?? {
-      ...group,
-      count: 0,
-      firstAt: at,
-      lastAt: at,
-      lowestJob: original,
-      highestJob: original,
-    };
-    this.#tallies.set(key, tally);
-    tally.count += 1;
-    tally.firstAt = Math.min(tally.firstAt, at);
-    tally.lastAt = Math.max(tally.lastAt, at);
-    tally.lowestJob = Math.min(tally.lowestJob, original);
-    tally.highestJob = Math.max(tally.highestJob, original);
+    const jobs = { lowestJob: original, highestJob: original };
+    this.#merge(toKey(group, minute), { ...group, ...jobs, count: 1, firstAt: at, lastAt: at });
+  }
+
+  #merge(key: string, added: DeathTally): void {
+    const known = this.#tallies.get(key);
+    if (known === undefined) this.#tallies.set(key, added);
+    else
+      this.#tallies.set(key, {
+        ...known,
+        count: known.count + added.count,
+        firstAt: Math.min(known.firstAt, added.firstAt),
+        lastAt: Math.max(known.lastAt, added.lastAt),
+        lowestJob: Math.min(known.lowestJob, added.lowestJob),
+        highestJob: Math.max(known.highestJob, added.highestJob),
+      });
   }
 }
 
 const toKey = (
   { cause, name, holder }: Pick<DeathTally, 'cause' | 'name' | 'holder'>,
-  minute: number | undefined,
-): string => JSON.stringify([minute, holder, name, cause]);
+  time: number | string | undefined,
+): string => JSON.stringify([time, holder, name, cause]);

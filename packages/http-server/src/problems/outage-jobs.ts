@@ -22,15 +22,23 @@ const LEADS_MAX = 20;
 const countDeaths = (tallies: readonly DeathTally[]): number =>
   tallies.reduce((sum, { count }) => sum + count, 0);
 
-const countCause = (tallies: readonly DeathTally[], cause: string | undefined): number =>
-  countDeaths(tallies.filter((each) => each.cause === cause));
+function countByCause(tallies: readonly DeathTally[]): Map<string | undefined, number> {
+  const counts = new Map<string | undefined, number>();
+  for (const { cause, count } of tallies) counts.set(cause, (counts.get(cause) ?? 0) + count);
+  return counts;
+}
 
 /** Returns the most common error of some failures with its first time, if several have that error. */
 export function findLead(failures: readonly { at: number; reason: string }[]): Outage['leads'] {
-  const groups = Map.groupBy(failures, ({ reason }) => summarizeCause(reason || 'nack').pattern);
-  const [cause, group] = [...groups].toSorted(([, a], [, b]) => a.length - b.length).at(-1) ?? [];
-  const first = group !== undefined && group.length >= FAILED_JOBS_MIN ? group[0] : undefined;
-  return new Map(cause === undefined || first === undefined ? [] : [[cause, first.at]]);
+  const times = new Map<string, number[]>();
+  for (const { at, reason } of failures) {
+    const { pattern } = summarizeCause(reason || 'nack');
+    times.set(pattern, [...(times.get(pattern) ?? []), at]);
+  }
+  const common = [...times]
+    .filter(([, each]) => each.length >= FAILED_JOBS_MIN)
+    .toSorted(([, a], [, b]) => a.length - b.length);
+  return new Map(common.slice(-1).map(([cause, each]) => [cause, Math.min(...each)]));
 }
 
 /** Returns the tallies of one job name, or else all of them. */
@@ -47,6 +55,7 @@ export function mergeLeads(
   previous: Outage | undefined,
 ): Outage['leads'] {
   const deaths = listDeaths(log, outage.name).filter(({ lastAt }) => lastAt >= outage.startedAt);
+  const counts = countByCause(deaths);
   const leads = new Map([...(previous?.leads ?? [])].filter(([, at]) => at > unrelatedAt));
   for (const [cause, failedAt] of outage.leads) {
     const own = deaths.filter((each) => each.cause === cause);
@@ -55,7 +64,7 @@ export function mergeLeads(
     // This kind outlasts its cause, so a few earlier deaths may be all that kept it listed.
     if (fields.kind === 'jobs-dying')
       for (const other of leads.keys())
-        if (countCause(deaths, other) < countDeaths(own)) leads.delete(other);
+        if ((counts.get(other) ?? 0) < countDeaths(own)) leads.delete(other);
     if (leads.has(cause) || leads.size < LEADS_MAX)
       leads.set(cause, Math.min(startedAt, leads.get(cause) ?? startedAt));
   }
@@ -80,14 +89,13 @@ function chooseCauses(
   during: readonly DeathTally[],
   before: readonly DeathTally[],
 ): string[] | undefined {
-  const groups = Map.groupBy(during, ({ cause }) => cause);
-  if (groups.has(undefined)) return undefined;
-  const usual = Map.groupBy(before, ({ cause }) => cause);
-  const counted = [...groups].map(([cause = '', group]) => ({ cause, count: countDeaths(group) }));
+  const counts = countByCause(during);
+  if (counts.has(undefined)) return undefined;
+  const usual = countByCause(before);
+  const counted = [...counts].map(([cause = '', count]) => ({ cause, count }));
   const common = counted.filter(
     ({ cause, count }) =>
-      leads.has(cause) ||
-      (count >= FAILED_JOBS_MIN && count > 2 * countDeaths(usual.get(cause) ?? [])),
+      leads.has(cause) || (count >= FAILED_JOBS_MIN && count > 2 * (usual.get(cause) ?? 0)),
   );
   // Rare errors are no exceptions if they make up half of the outage, as when each names a customer.
   const covered = common.reduce((sum, { count }) => sum + count, 0);
