@@ -82,9 +82,9 @@ async function redrive(t: JobCalls, jobs: ClusterProblem['jobs'], isDry = false)
   return matched;
 }
 
-async function selectAll(t: JobCalls, problems: readonly ClusterProblem[]) {
+function selectAll(t: JobCalls, problems: readonly ClusterProblem[]) {
   const offers = problems.filter(({ action }) => action === 'redrive');
-  return await Promise.all(offers.map((problem) => select(t, problem)));
+  return Promise.all(offers.map((problem) => select(t, problem)));
 }
 
 /** Expects that both problems of an outage select these jobs, while they are listed and after their end. */

@@ -43,7 +43,7 @@ export class ProblemHistory {
     return this.#completeSince;
   }
 
-  observe({ term, now, problems, outages = [], findDeaths }: Check): void {
+  observe({ term, now, problems, outages = [], hasLostCounts, findDeaths }: Check): void {
     if (term !== this.#term) {
       // Only the leader can tell when the other problems end.
       for (const [key, { redrive }] of this.#open)
@@ -57,6 +57,8 @@ export class ProblemHistory {
     for (const [key, problem] of this.#open) {
       if (listed.has(key)) continue;
       this.#open.delete(key);
+      // Without its counts, the node cannot tell whether an outage is over.
+      if (hasLostCounts && problem.redrive !== undefined) continue;
       gone.push({ ...problem, endedAt: now });
       const text = `Problem ended: ${problem.fields.summary}`;
       if (term > 0) this.#log.info({ event: 'problem-ended', problem: toLogFields(problem) }, text);

@@ -63,6 +63,8 @@ export interface Check {
   readonly problems: readonly Problem[];
   /** On a follower, the problems of failing and dying jobs that it would list as the leader. */
   readonly outages?: readonly Problem[];
+  /** Whether the state has been replaced since the previous check, as by a snapshot. */
+  readonly hasLostCounts?: boolean;
   /** Returns the latest time at which a worker is known to have served a topic, or 0. */
   readonly findAttendance?: (topic: string) => number;
   /** Returns the deaths of a topic that has had an outage in the last day. */
@@ -189,7 +191,8 @@ export class Problems {
     const findAttendance = (topic: string): number => this.#findAttendance(topic, now);
     const findDeaths = (topicNumber: number) => this.#deaths.find(topicNumber);
     const listed = term > 0 ? { problems: this.#listed } : { problems: [], outages: this.#listed };
-    this.#onCheck?.({ term, now, ...listed, findAttendance, findDeaths });
+    const hasLostCounts = this.#watchesSince === now;
+    this.#onCheck?.({ term, now, ...listed, hasLostCounts, findAttendance, findDeaths });
     clearTimeout(this.#recheck);
     if (term === 0 && this.#found.size > this.#listed.length)
       this.#recheck = setTimeout(() => this.#checkInBackground(), until - now + RECHECK_MS).unref();

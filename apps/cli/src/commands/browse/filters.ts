@@ -30,7 +30,7 @@ export function parseText(text: string): string {
 }
 
 /** The filter has one cause on each line. */
-const addCause = (text: string, earlier: string | undefined): string =>
+const addCause = (text: string, earlier?: string): string =>
   earlier === undefined ? parseText(text) : `${earlier}\n${parseText(text)}`;
 
 export const addAllTopics = (command: RrmqCommand): RrmqCommand =>
@@ -63,9 +63,9 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
       'Only include jobs whose last failure contains this text outside its stack frames (default: any reason)',
       parseText,
     )
-    .option(
+    .repeatable(
       '--cause <text>',
-      'Only include the group with this reason in `rrmq dead causes`; repeat it for several groups (default: any cause)',
+      'Only include the group with this reason in `rrmq dead causes`; repeatable (default: any cause)',
       addCause,
     )
     .option('-k, --key <key>', 'Only include jobs with this key (default: any key)', parseKey)
