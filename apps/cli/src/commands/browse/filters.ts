@@ -29,6 +29,10 @@ export function parseText(text: string): string {
   throw new InvalidArgumentError('It must not be empty.');
 }
 
+/** The filter has one cause on each line. */
+const addCause = (text: string, earlier?: string): string =>
+  earlier === undefined ? parseText(text) : `${earlier}\n${parseText(text)}`;
+
 export const addAllTopics = (command: RrmqCommand): RrmqCommand =>
   command.option('--all-topics', 'Include every topic that your token allows');
 
@@ -59,10 +63,10 @@ export function addFilters(command: RrmqCommand): RrmqCommand {
       'Only include jobs whose last failure contains this text outside its stack frames (default: any reason)',
       parseText,
     )
-    .option(
+    .repeatable(
       '--cause <text>',
-      'Only include the group with this reason in `rrmq dead causes` (default: any cause)',
-      parseText,
+      'Only include the group with this reason in `rrmq dead causes`; repeatable (default: any cause)',
+      addCause,
     )
     .option('-k, --key <key>', 'Only include jobs with this key (default: any key)', parseKey)
     .option(
