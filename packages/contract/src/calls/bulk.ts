@@ -86,6 +86,18 @@ const bulkFields = {
     shortText(REASON_BYTES_MAX).exactOptional(),
     'For the `reject` action, the reason to record in the history of each message.',
   ],
+  includeParked: [
+    z.boolean('must be true or false').exactOptional(),
+    'For the `redrive` and `reject` actions, `false` leaves out the jobs that wait in a dead-letter topic. Default: `true`.',
+  ],
+  parkedIn: [
+    v1Parameters.ofTopic.schema.exactOptional(),
+    'For the `redrive` action, select only the jobs that are ready in this dead-letter topic.',
+  ],
+  onlyReadable: [
+    z.boolean('must be true or false').exactOptional(),
+    'If `true`, select only jobs that your token may read, as a search does. Default: `false`.',
+  ],
   freeDedupId: [
     z.boolean('must be true or false').exactOptional(),
     'For the `delete` action, whether the `dedupId` of each message can be published again immediately. By default it can, unless the message has completed or the outbox generated the ID.',
@@ -129,6 +141,12 @@ function checkBulkBody(body: BulkBody, context: z.RefinementCtx): void {
     addIssue('fromStep', 'can only be used with the redrive action and ids');
   if (action !== 'redrive' && action !== 'accept' && body.includeAnswered !== undefined)
     addIssue('includeAnswered', 'can only be used with the redrive or accept action');
+  if (action !== 'redrive' && action !== 'reject' && body.includeParked !== undefined)
+    addIssue('includeParked', 'can only be used with the redrive or reject action');
+  if (action !== 'redrive' && body.parkedIn !== undefined)
+    addIssue('parkedIn', 'can only be used with the redrive action');
+  if (body.includeParked === false && body.parkedIn !== undefined)
+    addIssue('parkedIn', 'cannot be used when includeParked is false');
   if (action !== 'delete' && body.freeDedupId !== undefined)
     addIssue('freeDedupId', 'can only be used with the delete action');
   if (action !== 'reject' && body.reason !== undefined)

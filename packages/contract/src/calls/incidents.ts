@@ -15,7 +15,10 @@ import { deadReasonFields } from './observations.ts';
 
 /** `GET /v1/search` */
 const searchPageSchema = object({
-  messages: [z.array(peekedSchema), 'Matching messages. Each has the field `topic`.'],
+  messages: [
+    z.array(peekedSchema),
+    'Matching messages. Each has the field `topic`, and some have `parkedFrom`.',
+  ],
   flows: [flowPageSchema.shape.flows, 'Matching flows.'],
   nextCursor,
 });
@@ -129,13 +132,14 @@ export const incidentEndpoints = {
     title: 'Search all topics',
     summary: 'Finds messages and flows in every topic that your token can read.',
     notes:
-      'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, `retrying`, `step-retrying` and `scheduled` select no flows, and any other state selects running flows. A durable job is returned as a message.\n\nWith `cause`, the state `dead` also selects the jobs that `deadLetterTo` has moved to a dead-letter topic.',
+      'Results from the indexes of IDs, dedup IDs and keys come first, and a scan finds the rest. A page ends shortly after its first result, or after half a second, so keep paging with the same filters until `nextCursor` is `null`. A cursor works on every node. A job that changes its state during the search can be missed or appear twice.\n\nA flow matches by its ID, name, key, dedup ID, attributes and creation time. The state `dead` selects failed flows, `completed` selects completed flows, `all` selects the flows that have not completed, `retrying`, `step-retrying` and `scheduled` select no flows, and any other state selects running flows. A durable job is returned as a message.\n\nWith `cause`, the state `dead` selects the jobs that `deadLetterTo` has moved to a dead-letter topic even without `includeParked`.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: [
       ...FILTER_PARAMETERS,
       'exact',
       'anyState',
+      'includeParked',
       'only',
       'ofTopic',
       'preview',
@@ -158,12 +162,13 @@ export const incidentEndpoints = {
     title: 'Count messages',
     summary: 'Counts the matching messages in every topic that your token can read.',
     notes:
-      'A count by `topic` and `state` alone reads no messages. With any other filter, or with the state `step-retrying`, the request scans at most 200,000 messages for at most two seconds, and sets `complete` to `false` if that was not enough. With `cause`, the state `dead` also counts the jobs that `deadLetterTo` has moved to a dead-letter topic.',
+      'A count by `topic` and `state` alone reads no messages. With `includeParked` or any other filter, or with the state `step-retrying`, the request scans at most 200,000 messages for at most two seconds, and sets `complete` to `false` if that was not enough. With `cause`, the state `dead` counts the jobs that `deadLetterTo` has moved to a dead-letter topic even without `includeParked`.',
     access: 'read',
     answeredBy: 'any-node',
     parameters: [
       ...FILTER_PARAMETERS,
       'anyState',
+      'includeParked',
       'ofTopic',
       'consistency',
       'minIndex',

@@ -127,6 +127,10 @@ export const peekedSchema = object({
     anyString.exactOptional(),
     'Topic that holds the job now, if it differs from the topic in the request.',
   ],
+  parkedFrom: [
+    anyString.exactOptional(),
+    'Returned by a search with `includeParked` for a job that it counts as dead. Topic that the job failed in, and whose redrive returns it.',
+  ],
   removed: [
     z.literal(true).exactOptional(),
     'Present if the response has only the outcome of the job, without its body.',

@@ -279,7 +279,10 @@ export const topicStatsSchema = object({
   delivered: integer,
   failed: integer,
   deadLettered: integer,
-  redriven: integer,
+  redriven: [
+    integer,
+    'Number of messages that were redriven or moved, including those that `deadLetterTo` moved.',
+  ],
   discarded: [
     object({ expired: integer, overflow: integer, purged: integer }),
     'Number of messages removed without an ack, by cause.',

@@ -368,6 +368,13 @@ export const v1Parameters = {
     summary:
       'Select only results in this state. `retrying` and `scheduled` are the delayed messages with and without a failure. `step-retrying` selects the waiting jobs with a durable step that waits for its retry. `all` means every state except `completed`. Default: every state, including `completed`.',
   },
+  includeParked: {
+    in: 'query',
+    name: 'includeParked',
+    schema: trueOrFalse,
+    summary:
+      'If `true`, a job that is ready in a dead-letter topic also counts as a dead letter, both there and in the topic that it failed in. Your token must be able to read both topics.',
+  },
   only: {
     in: 'query',
     name: 'only',

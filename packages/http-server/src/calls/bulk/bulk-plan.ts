@@ -141,6 +141,7 @@ function* select(
   };
   // A cursor in a topic that is no longer a dead-letter topic of this one selects nothing.
   if (cursor.holder !== 0) range.only = holder === undefined ? [] : yield* resolve(holder);
+  else if (body.parkedIn !== undefined) range.only = [];
   let { filter } = scope;
   if (body.action === 'accept') {
     if (!queue.relations.hasSteps((holder ?? topic).name)) range.only = [];

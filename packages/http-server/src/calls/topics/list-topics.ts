@@ -1,6 +1,6 @@
 import type { TopicPage } from '@rrmq/contract/internal';
 import { NotInLog } from '@rrmq/raft';
-import { type Reply, jsonReply } from '../../replies/reply.ts';
+import { type Reply, invalidParameter, jsonReply } from '../../replies/reply.ts';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import type { Handlers, Input } from '../../request/handler-types.ts';
 import { serveRead, pageOf } from '../../request/reads.ts';
@@ -14,6 +14,10 @@ export function topicLister(): Handlers['listTopics'] {
   const rankings = new TopicRankings();
   return (call, input) => {
     const { query } = input;
+    if (query.includeParked !== undefined && query.topicFilter !== 'dead')
+      return invalidParameter(
+        'Query parameter "includeParked" requires "filter=dead". Add that filter, or remove "includeParked".',
+      );
     const isDefaultOrder = [query.search, query.topicFilter, query.sort, query.reverse].every(
       (each) => each === undefined,
     );
@@ -60,11 +64,12 @@ function listInCreationOrder(call: Call, query: Query): () => MaybeReply {
 function listRanked(call: Call, query: Query, rankings: TopicRankings): () => MaybeReply {
   const { after, limit } = pageOf(query);
   const search = query.search?.toLowerCase() ?? '';
+  const filter = query.includeParked === 'true' ? 'dead-or-parked' : query.topicFilter;
   const seesAll = search === '' && (!call.grant.hasToken || call.grant.may('admin'));
   let pending: Promise<unknown> | undefined;
   let outcome: readonly RankedTopic[] | Error | undefined;
   return () => {
-    pending ??= rankings.by(call.node, query.sort ?? 'created', query.topicFilter).then(
+    pending ??= rankings.by(call.node, query.sort ?? 'created', filter).then(
       (ranked) => (outcome = ranked),
       (error: Error) => (outcome = error),
     );
@@ -77,19 +82,40 @@ function listRanked(call: Call, query: Query, rankings: TopicRankings): () => Ma
     }
     const found = seesAll
       ? outcome
-      : outcome.filter(
-          ({ name, lowerName }) => lowerName.includes(search) && call.grant.may('any-token', name),
-        );
+      : outcome.filter((topic) => topic.lowerName.includes(search) && isVisible(call, topic));
     const page = (query.reverse === 'true' ? found.toReversed() : found).slice(
       after,
       after + limit,
     );
     return jsonReply(200, {
-      topics: page.flatMap(({ name }) => rowOf(call, name, query)),
+      topics: page.flatMap((topic) =>
+        rowOf(call, topic.name, query).map((row) =>
+          Object.assign(row, describeParked(call, topic)),
+        ),
+      ),
       total: found.length,
       nextCursor: after + limit < found.length ? String(after + limit) : null,
     } satisfies TopicPage);
   };
+}
+
+type ParkedFields = Pick<TopicPage['topics'][number], 'parkedIn' | 'holdsParked'>;
+
+/** Describes the parked jobs of a topic. Their origin is content, so the client must be able to read them. */
+function describeParked({ grant }: Call, { name, deaths }: RankedTopic): ParkedFields {
+  if (deaths === undefined || !grant.may('read', name)) return {};
+  const parkedIn = deaths.parkedIn.filter((holder) => grant.may('read', holder));
+  return {
+    ...(parkedIn.length > 0 && { parkedIn }),
+    ...(deaths.holdsParked && { holdsParked: true }),
+  };
+}
+
+function isVisible(call: Call, topic: RankedTopic): boolean {
+  if (!call.grant.may('any-token', topic.name)) return false;
+  if (topic.deaths === undefined || topic.deaths.hasDead) return true;
+  const { parkedIn, holdsParked } = describeParked(call, topic);
+  return parkedIn !== undefined || holdsParked === true;
 }
 
 /** Returns the list entry for a topic, or an empty array if the topic has since been deleted. */

@@ -2,15 +2,22 @@ import { setImmediate } from 'node:timers/promises';
 import type { V1ParameterValue } from '@rrmq/contract';
 import { type ServingNode, logTimeOf } from '../../node/serving-node.ts';
 import { passesFilter } from '../../observations/filters.ts';
+import { findParkedTopics } from './parked-topics.ts';
 
 type Sort = V1ParameterValue<'sort'> | 'created';
-type Filter = V1ParameterValue<'topicFilter'> | undefined;
+type Filter = V1ParameterValue<'topicFilter'> | 'dead-or-parked' | undefined;
 
 export interface RankedTopic {
   readonly name: string;
   readonly lowerName: string;
   /** The sort key. Topics with a lower value come first. */
   readonly rank: number;
+  /** Set by the filter `dead-or-parked`. What a client learns of it depends on the topics that it may read. */
+  readonly deaths?: {
+    readonly hasDead: boolean;
+    readonly parkedIn: readonly string[];
+    readonly holdsParked: boolean;
+  };
 }
 
 /** Number of topics ranked or sorted per event loop iteration. Handling this many takes about 2 ms. */
@@ -76,10 +83,24 @@ async function rank(
 ): Promise<readonly RankedTopic[]> {
   const nowMs = logTimeOf(node);
   const ranked: RankedTopic[] = [];
+  const parked = filter === 'dead-or-parked' ? await findParkedTopics(node.queue) : undefined;
+  const ownFilter = filter === 'dead-or-parked' ? 'dead' : filter;
   for (const [index, name] of node.queue.topics().entries()) {
     if (index % BATCH_TOPICS === BATCH_TOPICS - 1) await setImmediate();
-    if (filter !== undefined && !passesFilter(node.queue, name, filter, nowMs)) continue;
-    ranked.push({ name, lowerName: name.toLowerCase(), rank: rankOf(node, name, sort, nowMs) });
+    const passes = ownFilter === undefined || passesFilter(node.queue, name, ownFilter, nowMs);
+    const deaths = parked && {
+      hasDead: passes,
+      parkedIn: parked.holdersOf.get(name) ?? [],
+      holdsParked: parked.holders.has(name),
+    };
+    const hasParked = deaths !== undefined && (deaths.holdsParked || deaths.parkedIn.length > 0);
+    if (!passes && !hasParked) continue;
+    ranked.push({
+      name,
+      lowerName: name.toLowerCase(),
+      rank: rankOf(node, name, sort, nowMs),
+      ...(deaths && { deaths }),
+    });
   }
   return sort === 'created' ? ranked : sortInBatches(ranked);
 }
