@@ -4,12 +4,13 @@ import {
   RrmqError,
   type StateFilter,
   type StoredMessage,
+  type TopicInfo,
 } from '@rrmq/client';
 import { Option } from 'commander';
 import { AtomicFile } from '../../atomic-file.ts';
 import { type RrmqCommand, isEmpty } from '../../command.ts';
 import { usageFailure } from '../../failure.ts';
-import { ID_HELP } from '../../hints.ts';
+import { ID_HELP, topicArgument } from '../../hints.ts';
 import type { Io } from '../../io.ts';
 import { serializeJson } from '../../json-output.ts';
 import { noteLimit, parseLimit, printTables, resolveLimit, take } from '../../list-limit.ts';
@@ -215,7 +216,21 @@ export async function listMessages(
   const isFiltered = !isEmpty(selection.filter);
   const what = `${isFiltered ? 'matching ' : ''}${nounOf(state)}s`;
   const subject = topic === undefined ? 'There are' : `Topic "${topic}" has`;
-  return output.note(`${subject} no ${what}.${isFiltered ? stateHint(listing) : ''}`);
+  await output.note(`${subject} no ${what}.${isFiltered ? stateHint(listing) : ''}`);
+  if (topic !== undefined && state === 'dead' && output.isInteractive)
+    await noteDeadLetterTopic(session, await session.client.topics.get(topic, session.call));
+  return undefined;
+}
+
+/** Says where a topic's dead jobs are, if its own lists lack them. */
+export async function noteDeadLetterTopic(
+  { output }: Session,
+  { name, settings: { deadLetterTo } }: TopicInfo,
+): Promise<void> {
+  if (deadLetterTo === undefined) return;
+  await output.note(
+    `Jobs that die here are moved to topic "${deadLetterTo.topic}". Find them with \`rrmq search ${topicArgument(name)} --state dead --include-parked\`.`,
+  );
 }
 
 /** Says how many messages match, if the list may have left some out. */

@@ -15,13 +15,14 @@ import {
   resolveFilter,
 } from './filters.ts';
 import { showMessageTable } from './message-views.ts';
-import { findMessages } from './peek.ts';
+import { findMessages, noteDeadLetterTopic } from './peek.ts';
 import { plainColumns, printResults } from './search-results.ts';
 
 interface SearchOptions extends FilterOptions {
   readonly number?: number;
   readonly state?: StateFilter;
   readonly exact?: true;
+  readonly includeParked?: true;
 }
 
 const LISTED_DEFAULT = 20;
@@ -49,15 +50,19 @@ export function addSearchCommand(program: RrmqCommand): void {
         '--exact',
         'Only match a whole ID, dedup ID or key, which avoids scanning completed jobs',
       ).conflicts('in'),
+    )
+    .option(
+      '--include-parked',
+      'Also find the jobs in a dead-letter topic as dead letters of the topic that they failed in',
     );
   addFilters(addAllTopics(command))
     .details(`
 In one topic, unfinished jobs and dead letters come first, followed by
-completed jobs, newest first. With --all-topics or --exact, results include
-flows and are printed as they are found.
+completed jobs, newest first. With --all-topics, --exact or --include-parked,
+results include flows and are printed as they are found.
 
 Piped output has the ID, state, time, body, and result or last failure of each
-job. --all-topics and --exact add the topic. To export the matches, use
+job. Those three options add the topic. To export the matches, use
 \`rrmq peek\` with the same filters. In JSON output, a flow has "kind": "flow".
 
 Examples:
@@ -74,7 +79,7 @@ async function search(
   options: SearchOptions,
 ): Promise<void> {
   const { io, client, output, call } = session;
-  const { allTopics, state, exact } = options;
+  const { allTopics, state, exact, includeParked } = options;
   const number = resolveLimit(io, options.number, LISTED_DEFAULT);
   const [topic, text] = allTopics && second === undefined ? [undefined, first] : [first, second];
   checkScope(topic, options);
@@ -86,12 +91,15 @@ async function search(
       "Missing required argument 'text'.",
       'Run `rrmq search TOPIC TEXT` or `rrmq search --all-topics TEXT`.',
     );
-  if (topic !== undefined && !exact) return searchTopic(session, { topic, filter, number }, state);
-  const results = client.jobs.search({ ...call, ...filter, topic, state, exact });
+  if (topic !== undefined && !exact && !includeParked)
+    return searchTopic(session, { topic, filter, number }, state);
+  const results = client.jobs.search({ ...call, ...filter, topic, state, exact, includeParked });
   const count = await printResults(session, results, number);
   if (count === number) await noteLimit(session);
   if (count === 0)
     await output.note('No job or flow matches. Only topics with retention keep completed jobs.');
+  if (count === 0 && !includeParked && (state === 'dead' || topic !== undefined))
+    await output.note('Pass --include-parked to find the jobs in dead-letter topics too.');
 }
 
 interface TopicSearch {
@@ -107,8 +115,8 @@ async function searchTopic(
 ): Promise<void> {
   const { io, client, output, call } = session;
   const { topic, filter, number } = wanted;
-  const { settings } = await client.topics.get(topic, call);
-  const hasHistory = settings.retention !== undefined;
+  const info = await client.topics.get(topic, call);
+  const hasHistory = info.settings.retention !== undefined;
   const usual = hasHistory ? (['all', 'completed'] as const) : (['all'] as const);
   const found = take(findInStates(session, wanted, state === undefined ? usual : [state]), number);
   const count = output.isTable
@@ -119,6 +127,8 @@ async function searchTopic(
   if (count === number) await noteLimit(session);
   else if (!hasHistory)
     await output.note('Acked jobs are gone, because the topic has no retention.');
+  if (state === undefined || state === 'all' || state === 'dead')
+    await noteDeadLetterTopic(session, info);
 }
 
 /** Scans one state after the other, and skips a job that has completed since the first scan found it. */
