@@ -5,14 +5,22 @@ import { DownloadDialog, chunksOf } from '../components/download.tsx';
 import { may } from '../session.ts';
 import { ACTIONS, type Action, BulkDialog, type BulkProps, narrowState } from './bulk-dialog.tsx';
 import { exportLineOf, fetchMessage } from './content.ts';
+import { type ParkedChoice, RedriveParkedDialog } from './parked-jobs.tsx';
 
 interface Props extends BulkProps {
   /** The states that the selected messages may be in. A delayed message is `retrying` or `scheduled`. */
   readonly states: readonly string[];
   readonly isDisabled?: boolean;
+  /** The chosen jobs that the topic holds for other topics, if the user can redrive any. */
+  readonly parked?: ParkedChoice | undefined;
+  /** Whether some of the topic's dead jobs are in a dead-letter topic, and therefore not listed. */
+  readonly hasMovedJobs?: boolean;
 }
 
-export function BulkActions({ states, isDisabled = false, ...props }: Props) {
+/** Keeps a redrive from adding the jobs in a dead-letter topic to the listed ones. */
+const ONLY_LISTED = { includeParked: false };
+
+export function BulkActions({ states, isDisabled = false, parked, hasMovedJobs, ...props }: Props) {
   const { topic, chosen } = props;
   const statesIn = (wanted: string) =>
     states.filter(
@@ -26,8 +34,10 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
   const hasDelayed = statesIn(narrowState('run-now', chosen)).some(
     (state) => state === 'retrying' || state === 'scheduled',
   );
-  const chosenFor = (action: string): BulkProps['chosen'] =>
-    action === 'run-now' && !hasDelayed ? { ...chosen, state: 'step-retrying' } : chosen;
+  const chosenFor = (action: string): BulkProps['chosen'] => {
+    if (action === 'redrive' && hasMovedJobs) return { ...chosen, ...ONLY_LISTED };
+    return action === 'run-now' && !hasDelayed ? { ...chosen, state: 'step-retrying' } : chosen;
+  };
   const applies = {
     redrive: possible.includes('dead'),
     replay: chosen.state === 'completed',
@@ -43,8 +53,17 @@ export function BulkActions({ states, isDisabled = false, ...props }: Props) {
     { action: Action | 'download'; chosen: BulkProps['chosen'] } | undefined
   >(undefined);
   const close = () => setOpen(undefined);
+  const [openParked, setOpenParked] = useState<ParkedChoice | undefined>(undefined);
   return (
     <div class="actions">
+      {parked && may(scope, topic) && (
+        <button disabled={isDisabled} onClick={() => setOpenParked(parked)}>
+          {applies.redrive ? 'Redrive to origin' : 'Redrive'}
+        </button>
+      )}
+      {openParked && (
+        <RedriveParkedDialog {...openParked} onClose={() => setOpenParked(undefined)} />
+      )}
       {[...actions.filter((action) => applies[action]), 'download' as const].map((action) => (
         <button
           key={action}

@@ -9,7 +9,9 @@ import {
   timeOf,
 } from '../components/fields.tsx';
 import { Dialog, type DialogProps, DialogButton, numberOf, textOf } from '../components/forms.tsx';
+import { Name } from '../components/name.tsx';
 import { useLifetime } from '../store.ts';
+import { findOrigin } from '../topics/dead-letter-topics.ts';
 import { type Message, checkUnedited } from './content.ts';
 import {
   MessageFields,
@@ -44,8 +46,7 @@ const EXPIRIES = { same: 'Unchanged', never: 'Never', after: 'After a time to li
 
 function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
   const [message] = useState(props.message);
-  const [delivery, setDelivery] = useState<keyof typeof DELIVERIES>('same');
-  const [expiry, setExpiry] = useState<keyof typeof EXPIRIES>('same');
+  const origin = findOrigin(message, props.topic);
   const lifetime = useLifetime();
   const sent = useRef<string | undefined>(undefined);
   const submit = async (form: FormData) => {
@@ -58,13 +59,32 @@ function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
     if (writesContent && body !== sent.current) await checkUnedited(props.topic, message, lifetime);
     sent.current = body;
     await patch(props, body);
-    return 'Job updated.';
+    return origin === undefined ? 'Job updated.' : 'Job updated. Redrive it to run it again.';
   };
   return (
     <Dialog title={`Edit job ${message.id}`} action="Save" submit={submit} onClose={onClose}>
       <MessageFields original={message}>
         <NumberField name="priority" label="Priority" value={message.priority} required />
       </MessageFields>
+      {origin === undefined ? (
+        <TimingChoices message={message} />
+      ) : (
+        // A redrive does not select a delayed job, and gives the job a new time to live.
+        <p class="muted">
+          The job runs again when it is redriven to <Name text={origin} />. It keeps its ID and key.
+          {message.ownFlow !== undefined &&
+            ' Its completed steps do not run again, so they keep their results for the old body.'}
+        </p>
+      )}
+    </Dialog>
+  );
+}
+
+function TimingChoices({ message }: Pick<Props, 'message'>) {
+  const [delivery, setDelivery] = useState<keyof typeof DELIVERIES>('same');
+  const [expiry, setExpiry] = useState<keyof typeof EXPIRIES>('same');
+  return (
+    <>
       <div class="fields">
         <Choice
           name="delivery"
@@ -93,7 +113,7 @@ function ChangeDialog({ onClose, ...props }: Props & DialogProps) {
       <p class="muted">
         A new delay or time to live starts when you save. The job keeps its ID and key.
       </p>
-    </Dialog>
+    </>
   );
 }
 

@@ -11,9 +11,11 @@ import { may } from '../session.ts';
 import { useStore } from '../store.ts';
 import { countIn } from '../topics/counts.ts';
 import { SettingsDialog } from '../topics/settings-dialog.tsx';
+import { TopicLinks } from '../topics/topic-links.tsx';
 import { BulkActions } from './bulk-actions.tsx';
 import { type Listed, stateOf } from './content.ts';
 import { MessageTable } from './message-table.tsx';
+import { type ParkedChoice, groupParked, listSelection, useSources } from './parked-jobs.tsx';
 import { type Found, filterOf, orderOf, useSearch } from './use-search.ts';
 
 const STATES = [
@@ -79,7 +81,9 @@ export function MessageList({
   const isProgressKnown = isInPublishOrder && Number(cursor) <= stats.published;
   // The list does not reflect a search that was typed but not submitted, so it is unclear which messages the user means.
   const isAmbiguous = isSearchEdited && ids.length === 0;
-  const hasMovedJobs = query.state === 'dead' && deadLetterTopics.length > 0;
+  const hasMovedJobs = deadLetterTopics.length > 0;
+  const mayLackJobs = query.search !== undefined || ['all', 'dead'].includes(filter.state);
+  const parked = useParkedChoice({ topic, query }, messages, ids);
   const isEmpty = messages.length === 0 && !isSearching && cursor === null && error === undefined;
   return (
     <section class="card flush" aria-label="Jobs">
@@ -93,7 +97,9 @@ export function MessageList({
         />
       </div>
       <Problem error={error} />
-      {hasMovedJobs && <MovedJobs topic={topic} query={query} holders={deadLetterTopics} />}
+      {hasMovedJobs && mayLackJobs && (
+        <MovedJobs topic={topic} query={query} holders={deadLetterTopics} />
+      )}
       {isSearching && cursor !== null && (
         <div class="toolbar">
           <progress
@@ -112,6 +118,8 @@ export function MessageList({
           }
           states={statesOf(messages, ids, topic)}
           isDisabled={isAmbiguous}
+          parked={parked}
+          hasMovedJobs={hasMovedJobs}
         />
         <Order topic={topic} query={query} />
       </div>
@@ -124,27 +132,58 @@ export function MessageList({
           onChoose={setIds}
         />
       )}
-      {isEmpty && !hasMovedJobs && <NoMessages topic={topic} query={query} />}
+      {isEmpty && !(hasMovedJobs && query.state === 'dead') && (
+        <NoMessages topic={topic} query={query} />
+      )}
       <Pager topic={topic} query={query} found={found} />
     </section>
   );
 }
 
+/** The filters of the search page that match the fields of a topic's search. Any other field becomes a text search. */
+const SEARCH_FILTERS: Readonly<Record<string, string>> = { key: 'key', attribute: 'attribute' };
+
 /** Points to the dead jobs that are not listed, because they are in a dead-letter topic. */
 function MovedJobs({ topic, query, holders }: Props & { readonly holders: readonly string[] }) {
-  const search = { topic: topic.name, state: 'dead', only: 'jobs', search: query.search };
+  const text = { [SEARCH_FILTERS[query.in ?? ''] ?? 'search']: query.search };
+  const search = { topic: topic.name, state: 'dead', only: 'jobs', ...text };
+  const hidden = holders.filter((name) => !may('read', name));
   return (
     <p class="toolbar">
       <span>
-        Jobs that die here are moved to{' '}
-        <b>
-          <bdi>{holders.join(', ')}</bdi>
-        </b>
-        .
+        Jobs that die here are moved to <TopicLinks names={holders} />.
+        {hidden.length > 0 && (
+          <>
+            {' '}
+            Viewing them requires a token with the read scope for <TopicLinks names={hidden} />.
+          </>
+        )}
       </span>
-      <a href={searchHref(search)}>View all dead jobs of this topic</a>
+      {hidden.length < holders.length && (
+        <a href={searchHref(search)}>
+          {query.search === undefined ? 'View' : 'Search'} all dead jobs of this topic
+        </a>
+      )}
     </p>
   );
+}
+
+/** Returns the parked jobs that a redrive would cover, and shares the selection with the topic's Move dialog. */
+function useParkedChoice(
+  { topic: { name: holder }, query }: Props,
+  messages: readonly Listed[],
+  ids: readonly string[],
+): ParkedChoice | undefined {
+  const sources = useSources(holder, messages);
+  const chosen = ids.length === 0 ? messages : messages.filter(({ id }) => ids.includes(id));
+  const parked = groupParked(holder, chosen, sources);
+  useEffect(() => {
+    listSelection.set(ids.length === 0 ? undefined : { count: ids.length, parked });
+    return () => listSelection.set(undefined);
+  }, [ids, sources, messages]);
+  if (ids.length > 0) return parked.size === 0 ? undefined : { holder, selection: parked };
+  const isAllowed = [...parked.keys()].some((source) => may('manage', source));
+  return isAllowed ? { holder, query: { search: query.search, in: query.in } } : undefined;
 }
 
 /** A download must keep the order of a key's jobs, however the list is sorted or was selected. */
@@ -358,10 +397,10 @@ function NoMessages({ topic, query }: Props) {
           </p>
         )}
         <p>
-          Jobs that have left the topic cannot be searched. Totals for this topic:{' '}
+          This search does not cover jobs that have left the topic. Totals for this topic:{' '}
           {formatCount(stats.acked)} acked, {formatCount(expired)} discarded on expiry,{' '}
           {formatCount(overflow)} dropped on overflow, {formatCount(purged)} purged or deleted, and{' '}
-          {formatCount(stats.redriven)} redriven.
+          {formatCount(stats.redriven)} moved to another topic or redriven.
         </p>
       </Empty>
     );

@@ -4,7 +4,7 @@ import { hasCode } from '../api.ts';
 import { saveFile } from '../components/download.tsx';
 import { DialogButton } from '../components/forms.tsx';
 import { Name } from '../components/name.tsx';
-import { Empty, Problem, Stale } from '../components/notices.tsx';
+import { Problem, Stale } from '../components/notices.tsx';
 import { PageActions } from '../components/page-actions.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { formatBytes, formatCount, formatDuration } from '../format.ts';
@@ -15,6 +15,7 @@ import { may } from '../session.ts';
 import type { Rerun } from '../steps/rerun-dialog.tsx';
 import { SignalDialog } from '../steps/signal-dialog.tsx';
 import { StepTimeline } from '../steps/step-timeline.tsx';
+import { findOrigin } from '../topics/dead-letter-topics.ts';
 import { BodyView, JsonTree } from './body-view.tsx';
 import { BulkActions } from './bulk-actions.tsx';
 import { type Action, BulkDialog } from './bulk-dialog.tsx';
@@ -22,6 +23,7 @@ import { CancelJobDialog } from './cancel-job-dialog.tsx';
 import { ChangeActions } from './change-dialog.tsx';
 import { ChildCounts } from './child-counts.tsx';
 import { type Message, runMsOf, stateOf } from './content.ts';
+import { EndedJob } from './ending.tsx';
 import { Explanation } from './explanation.tsx';
 import { History } from './message-history.tsx';
 import { Origin } from './origin.tsx';
@@ -49,20 +51,20 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
         {seen && <MessageActions {...seen} onRedriven={() => setRedriven(true)} />}
       </div>
       {hasCode(error, 'unknown-message') ? (
-        <Empty title="Job not found.">
+        <EndedJob topic={name} id={id} title="Job not found.">
           <p>
             The job may have been cancelled or discarded. An acked job is kept only within its
             topic's <a href={topicHref(name, { state: 'completed' })}>retention</a>. If the job was
             moved to another topic, <a href={searchHref({ search: id })}>search all topics</a>.
           </p>
-        </Empty>
+        </EndedJob>
       ) : (
         <Problem error={error} />
       )}
       {seen && (
         <>
           {seen.topic.isStale && <Stale />}
-          {seen.topic.name !== name && <Whereabouts {...seen} />}
+          <Whereabouts {...seen} name={name} />
           {seen.isGone ? (
             <Departure {...seen} wasRedriven={wasRedriven} />
           ) : (
@@ -73,7 +75,10 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
           <Steps {...seen} />
           <div class="columns">
             <div>
-              <Result {...seen.message} />
+              <Result
+                {...seen.message}
+                resultText={seen.message.resultText ?? seen.ending?.resultText}
+              />
               {seen.message.state !== 'completed' && <Progress {...seen.message} />}
               <BodyView message={seen.message} fileName={`message-${id}`} />
               <History {...seen.message} />
@@ -90,16 +95,24 @@ export function MessagePage({ topic: name, id }: { topic: string; id: string }) 
   );
 }
 
-function Whereabouts({ topic }: Loaded) {
-  return (
-    <p class="muted">
-      This job was redriven or moved, and continues in{' '}
-      <a href={topicHref(topic.name)}>
-        <Name text={topic.name} />
-      </a>
-      .
-    </p>
+/** Says where a job is, if it is in a dead-letter topic or has left the topic `name` of the page's address. */
+function Whereabouts({ name, ...loaded }: Loaded & { readonly name: string }) {
+  const { message, topic, isGone, parkedFrom } = loaded;
+  const link = (
+    <a href={topicHref(topic.name)}>
+      <Name text={topic.name} />
+    </a>
   );
+  const origin = isGone ? undefined : findOrigin(message, topic.name);
+  if (origin !== undefined)
+    return (
+      <p class="muted">
+        This job failed in <Name text={origin} />, and waits in the dead-letter topic {link}.
+        {parkedFrom !== undefined && ' To correct it, select Edit and then Redrive.'}
+      </p>
+    );
+  if (topic.name === name) return null;
+  return <p class="muted">This job was redriven or moved, and continues in {link}.</p>;
 }
 
 /** Explains why a job has left its topic. */
@@ -143,12 +156,14 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
     if (action === 'redrive') props.onRedriven();
   };
   const isDurable = findOwnFlow(props) !== undefined;
+  // A copy would stay in the dead-letter topic, and would lack the steps that the job has completed.
+  const isParked = findOrigin(message, name) !== undefined;
   const isLive = !isGone && state !== 'completed' && state !== 'dead';
   return (
     <PageActions>
-      {parkedFrom !== undefined && !isGone && <RedriveParked {...props} source={parkedFrom} />}
       {may('control', name) && !isGone && <ChangeActions topic={name} message={message} />}
-      {may('publish', name) && !isGone && (
+      {parkedFrom !== undefined && !isGone && <RedriveParked {...props} source={parkedFrom} />}
+      {may('publish', name) && !isGone && !isParked && (
         <DialogButton
           label="Republish"
           dialog={(onClose) => <PublishDialog topic={name} original={message} onClose={onClose} />}

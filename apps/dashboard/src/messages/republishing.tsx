@@ -9,6 +9,7 @@ import {
   useDryRun,
   withCascade,
 } from '../components/cascade.tsx';
+import { Name } from '../components/name.tsx';
 import { messageOf } from '../components/notices.tsx';
 import { go, topicHref } from '../route.ts';
 import { may } from '../session.ts';
@@ -91,7 +92,7 @@ export function useReplacement(topic: string, original: Message | undefined): Re
 
 /** Says what a copy loses, and offers to delete the original. */
 export function OriginalFields(props: Original & { readonly replacement: Replacement }) {
-  const { dedupId, flow, ownFlow, state } = props.original;
+  const { dedupId, flow, origin, ownFlow, state } = props.original;
   const { isChosen, choose, preview } = props.replacement;
   return (
     <>
@@ -99,6 +100,12 @@ export function OriginalFields(props: Original & { readonly replacement: Replace
         <p class="muted">
           The deduplication ID is not copied, because the topic would discard the copy as a
           duplicate.
+        </p>
+      )}
+      {origin !== undefined && origin.topic !== props.topic && (
+        <p class="banner warn">
+          The job failed in <Name text={origin.topic} />, but the copy goes to{' '}
+          <Name text={props.topic} /> and has no origin, so no redrive returns it.
         </p>
       )}
       {state === 'leased' && (

@@ -1,18 +1,15 @@
-import type { Diagnosis, JobStatusBody, TopicBody } from '@rrmq/contract/internal';
+import type { Diagnosis, TopicBody } from '@rrmq/contract/internal';
 import { useRef, useState } from 'preact/hooks';
 import { freshnessOf, hasCode, messagePath, read, topicPath } from '../api.ts';
-import { readEvents } from '../event-stream.ts';
 import { type Attempt, attempt, fetchDiagnosis } from '../observations.ts';
 import { type Polled, changes, usePoll } from '../polling.ts';
-import { may } from '../session.ts';
 import { type StepList, type StepCache, fetchSteps } from '../steps/job-steps.ts';
-import { fetchDeadLetterTopics } from '../topics/dead-letter-topics.ts';
+import { canRedriveFrom, findOrigin } from '../topics/dead-letter-topics.ts';
 import { type Message, fetchMessage, fetchPage, sizeOfBody } from './content.ts';
+import { type Ending, fetchEnding } from './ending.tsx';
 
 /** Any client can edit a body, so every poll loads it again, unless it is larger than this. */
 const POLLED_BODY_BYTES_MAX = 64 * 1024;
-
-type Ending = Pick<JobStatusBody, 'state' | 'reason'>;
 
 export interface Loaded {
   readonly message: Message;
@@ -52,7 +49,7 @@ export function useMessage(name: string, id: string): Polled<Loaded> {
       loaded = await addDetails(found, cache, signal);
     } catch (error) {
       if (known === undefined || !hasCode(error, 'unknown-message')) throw error;
-      const ending = known.ending ?? (await attempt(fetchEnding(name, known, signal))).value;
+      const ending = known.ending ?? (await findEnding(name, known, signal));
       loaded = { ...known, isGone: true, ending };
     }
     signal.throwIfAborted();
@@ -73,15 +70,12 @@ async function locate(name: string, id: string, signal: AbortSignal): Promise<Lo
     : locate(message.topic, message.id, signal);
 }
 
-/** Asks how a job ended. Only the stream that watches a job reports that, and it ends at once if the job is gone. */
-async function fetchEnding(name: string, { message }: Located, signal: AbortSignal) {
-  let ending: Ending | undefined;
-  const options = { query: { steps: false }, signal };
-  await readEvents(`${messagePath(name, message.id)}/watch`, options, ({ event, data }) => {
-    if (event === 'change') ending = JSON.parse(data) as JobStatusBody;
-  });
-  return ending;
-}
+/** A node may know the ending of a job that was redriven or moved only by the ID of its last message. */
+const findEnding = async (name: string, { message, topic }: Located, signal: AbortSignal) =>
+  (await fetchEnding(name, message.id, signal)) ??
+  (message.originalId === undefined
+    ? undefined
+    : fetchEnding(topic.name, `${topic.number}-${message.sequence}`, signal));
 
 /** Returns the current state of a message without loading its large body, or `undefined` if it must be loaded again. */
 async function update(
@@ -107,16 +101,10 @@ async function update(
   };
 }
 
-async function fetchParkedFrom(
-  { message: { state, origin }, topic }: Located,
-  signal: AbortSignal,
-) {
-  if (state !== 'ready' || origin === undefined || origin.copy || origin.topic === topic.name)
-    return undefined;
-  if (!may('control', origin.topic)) return undefined;
-  const source = await read<'getTopic'>(topicPath(origin.topic), { signal });
-  const holders = await fetchDeadLetterTopics(source, signal);
-  return holders.includes(topic.name) ? source.name : undefined;
+async function fetchParkedFrom({ message, topic }: Located, signal: AbortSignal) {
+  const source = findOrigin(message, topic.name);
+  const canRedrive = source !== undefined && (await canRedriveFrom(topic.name, source, signal));
+  return canRedrive ? source : undefined;
 }
 
 async function addDetails(

@@ -2,7 +2,6 @@
 import { type BulkProgress, countAnswered } from '@rrmq/contract/internal';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { continueFrom, runBulk, startAfter } from '../bulk.ts';
 import { AnsweredChoice, withAnswered } from '../components/answered-jobs.tsx';
 import { CascadeNotice, withCascade } from '../components/cascade.tsx';
 import { NumberField } from '../components/fields.tsx';
@@ -17,6 +16,7 @@ import { RejectLosses } from '../messages/reject-losses.tsx';
 import { noteChange, pause } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
+import { type SeriesProgress, previewSeries, runSeries, startSeries } from './bulk-series.ts';
 import { TEXT_FILTERS } from './search-filters.tsx';
 import { TIME_EXAMPLES, type TimeRange, formatTimeInput, resolveRange } from './time-input.ts';
 
@@ -26,6 +26,14 @@ export interface FilterChange {
   readonly action: 'redrive' | 'run-now' | 'reject';
   /** The filter. A redrive ignores its state. */
   readonly query: Query;
+  /** Limits a redrive to the jobs that this dead-letter topic holds for other topics. */
+  readonly parkedIn?: string;
+  /** Leaves out the jobs in dead-letter topics. */
+  readonly includeParked?: false;
+  /** Limits the change to these IDs, which are grouped by the topic that the jobs failed in. */
+  readonly selection?: ReadonlyMap<string, readonly string[]>;
+  /** Leaves out the jobs that the user cannot read. */
+  readonly onlyReadable?: true;
   /** What is known about the outage, and about the dead letters that its redrive leaves out. */
   readonly outage?: {
     readonly isCurrent: boolean;
@@ -48,12 +56,12 @@ interface Typed extends Record<keyof TimeRange, string> {
 interface Preview {
   readonly typed?: Typed;
   readonly range?: TimeRange;
-  readonly tally?: BulkProgress;
+  readonly tally?: SeriesProgress;
   readonly error?: unknown;
 }
 
-function toOperation(
-  { action, query }: FilterChange,
+function toOperations(
+  { action, query, parkedIn, includeParked, selection, onlyReadable }: FilterChange,
   { includeAnswered }: Typed,
   range?: TimeRange,
 ) {
@@ -65,7 +73,10 @@ function toOperation(
   const state = action === 'redrive' ? 'dead' : (query.state ?? 'all');
   const hasFilter = Object.values(filter).some((value) => value !== undefined);
   const optional = { ...(hasFilter && { filter }), ...(includeAnswered && { includeAnswered }) };
-  return { topic, body: { action, state, search, ...optional } };
+  const text = search === undefined ? {} : { search, in: query.in };
+  const body = { action, state, ...text, parkedIn, includeParked, onlyReadable, ...optional };
+  if (selection === undefined) return [{ topic, body }];
+  return Array.from(selection, ([source, ids]) => ({ topic: source, body: { ...body, ids } }));
 }
 
 function usePreview(change: FilterChange, typed: Typed): Preview {
@@ -75,8 +86,9 @@ function usePreview(change: FilterChange, typed: Typed): Preview {
       await pause(TYPING_PAUSE_MS, signal);
       try {
         const range = resolveRange(typed, change.query);
-        const operation = { ...toOperation(change, typed, range), isDryRun: true };
-        for await (const tally of runBulk(operation, signal)) setPreview({ typed, range, tally });
+        const operations = toOperations(change, typed, range);
+        for await (const tally of previewSeries(operations, signal))
+          setPreview({ typed, range, tally });
       } catch (error) {
         if (!signal.aborted) setPreview({ typed, error });
       }
@@ -104,23 +116,19 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
     until: formatTimeInput(query.until),
   });
   const { range, tally: plan, error } = usePreview(change, typed);
-  const [done, setDone] = useState<BulkProgress | undefined>(undefined);
+  const [done, setDone] = useState<SeriesProgress | undefined>(undefined);
   const lifetime = useLifetime();
-  const total = plan?.step.nextCursor === null ? plan.totals.changed : 0;
+  const total = plan?.isComplete ? plan.totals.changed : 0;
   const submit = async (form: FormData) => {
-    let tally = done ?? startAfter(plan);
+    let tally = done ?? startSeries(plan);
     setDone(tally);
-    const { topic, body } = toOperation(change, typed, range);
     const reason = textOf(form, 'reason');
-    const steps = runBulk(
-      {
-        topic,
-        body: { ...body, ...(reason && { reason }) },
-        ...continueFrom(tally),
-        ratePerSecond: numberOf(form, 'rate'),
-      },
-      lifetime,
-    );
+    const operations = toOperations(change, typed, range).map(({ topic, body }) => ({
+      topic,
+      body: { ...body, ...(reason && { reason }) },
+      ratePerSecond: numberOf(form, 'rate'),
+    }));
+    const steps = runSeries(operations, tally, lifetime);
     try {
       for await (tally of steps) setDone(tally);
       if (!lifetime.aborted) return describeResult(action, tally);
@@ -154,6 +162,9 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
       onClose={onClose}
     >
       {action !== 'redrive' && <p>{meaning}</p>}
+      {change.parkedIn !== undefined && (
+        <p>Each job returns to the topic that it failed in, with its ID and its recorded steps.</p>
+      )}
       {change.outage?.isCurrent && done === undefined && (
         <p class="banner warn">
           This problem has not ended. Unless you have fixed its cause, these jobs can fail again.
@@ -174,14 +185,14 @@ export function FilterDialog({ onClose, ...change }: DialogProps & FilterChange)
           recovered.
         </p>
       )}
-      {range && <Selection action={action} query={{ ...query, ...range }} />}
+      {range && <Selection {...change} query={{ ...query, ...range }} />}
       {error === undefined ? <Plan action={action} plan={plan} /> : <Problem error={error} />}
       <AnsweredChoice
         preview={plan?.totals}
         isIncluded={typed.includeAnswered}
         onChange={done ? undefined : (includeAnswered) => setTyped({ ...typed, includeAnswered })}
       />
-      {change.outage && done === undefined && plan?.step.nextCursor === null && (
+      {change.outage && done === undefined && plan?.isComplete && (
         <LeftOut
           {...change.outage}
           matched={plan.totals.topics.find(({ topic }) => topic === query.topic)?.matched ?? 0}
@@ -228,11 +239,14 @@ function LeftOut({ caveat, topicTotal = 0, matched, onWiden }: LeftOutProps) {
   );
 }
 
-function Selection({ action, query }: FilterChange) {
-  const { topic = 'All topics that you can manage', since, until } = query;
+function Selection({ action, query, parkedIn, selection, onlyReadable }: FilterChange) {
+  const allTopics = `All topics that you can ${onlyReadable ? 'read and ' : ''}manage`;
+  const { topic = parkedIn === undefined ? allTopics : undefined, since, until } = query;
   const fields = {
     ...Object.fromEntries(TEXT_FILTERS.map(([name, label]) => [label, query[name]])),
     Topic: topic,
+    'Dead-letter topic': parkedIn,
+    Selected: selection && plural([...selection.values()].flat().length, 'job'),
     State: action === 'redrive' ? undefined : (query.state ?? 'every unfinished state'),
     Since: since && <Time at={since} />,
     Before: until && <Time at={until} />,
@@ -250,9 +264,12 @@ const REFUSALS = {
   'message-too-large': 'too large',
 };
 
-function Plan({ action, plan }: Pick<FilterChange, 'action'> & { plan: BulkProgress | undefined }) {
+function Plan({
+  action,
+  plan,
+}: Pick<FilterChange, 'action'> & { plan: SeriesProgress | undefined }) {
   const isRedrive = action === 'redrive';
-  const isComplete = plan?.step.nextCursor === null;
+  const isComplete = plan?.isComplete === true;
   const { stranded = 0 } = plan?.totals ?? {};
   if (plan === undefined || plan.totals.topics.length === 0) {
     return (

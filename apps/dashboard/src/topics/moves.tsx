@@ -1,11 +1,13 @@
 // Starts and follows move tasks, which take the ready messages out of a dead-letter topic.
 import type { V1ReplyOf } from '@rrmq/contract';
 import type { TopicBody } from '@rrmq/contract/internal';
+import { useState } from 'preact/hooks';
 import { call, topicPath } from '../api.ts';
 import { NumberField } from '../components/fields.tsx';
 import { Dialog, type DialogProps, Field, act, numberOf, textOf } from '../components/forms.tsx';
 import { formatCount, plural } from '../format.ts';
 import { fetchPage } from '../messages/content.ts';
+import { RedriveParkedDialog, listSelection } from '../messages/parked-jobs.tsx';
 import { may } from '../session.ts';
 import { useLifetime } from '../store.ts';
 
@@ -60,7 +62,29 @@ async function checkDestination(name: string | undefined): Promise<void> {
     throw new Error(`No job can move, because publishing to topic “${name}” is paused.`);
 }
 
-export function MoveDialog({ topic, onClose }: DialogProps & { readonly topic: TopicBody }) {
+type MoveProps = DialogProps & { readonly topic: TopicBody };
+
+/** Moves the selected jobs, or else all ready jobs. Only a redrive can move single jobs. */
+export function MoveDialog({ topic, onClose }: MoveProps) {
+  const [selection] = useState(listSelection.value);
+  if (selection === undefined) return <MoveAllDialog topic={topic} onClose={onClose} />;
+  const { count, parked } = selection;
+  const others = count - [...parked.values()].flat().length;
+  if (others === 0)
+    return <RedriveParkedDialog holder={topic.name} selection={parked} onClose={onClose} />;
+  return (
+    <Dialog title={`Move ${plural(count, 'selected job')}`} closeLabel="Close" onClose={onClose}>
+      <p class="banner warn">The selection has {plural(others, 'job')} that cannot be moved.</p>
+      <p>
+        You can move a single job only if it is ready in the dead-letter topic of a topic that you
+        can control. To move a dead letter, select Redrive. To move all ready jobs, clear the
+        selection.
+      </p>
+    </Dialog>
+  );
+}
+
+function MoveAllDialog({ topic, onClose }: MoveProps) {
   const { ready } = topic.stats;
   const lifetime = useLifetime();
   const submit = async (form: FormData) => {
@@ -80,8 +104,9 @@ export function MoveDialog({ topic, onClose }: DialogProps & { readonly topic: T
       onClose={onClose}
     >
       <p>
-        The jobs move in the background and keep their IDs. The move stops at the first job that its
-        destination does not accept, and the remaining jobs stay here.
+        All ready jobs move in the background, regardless of any search, and keep their IDs. The
+        move stops at the first job that its destination does not accept, and the remaining jobs
+        stay here.
       </p>
       <Field
         label="Destination topic"

@@ -9,7 +9,7 @@ import {
   plural,
 } from '../format.ts';
 import { labelOf, toneOf } from '../problems/problem-text.ts';
-import { type Query, topicHref, topicsHref } from '../route.ts';
+import { type Query, searchHref, topicHref, topicsHref } from '../route.ts';
 import { countIn } from './counts.ts';
 
 /** Titles of the sortable columns, keyed by the API's `sort` value. */
@@ -90,7 +90,7 @@ interface RowProps {
 }
 
 /** Marks a topic with its problems. A pause or a lack of consumers is a plain fact until the leader calls it a problem. */
-function Marks({ topic: { paused, stats }, problems }: RowProps) {
+function Marks({ topic: { paused, stats, holdsParked }, problems }: RowProps) {
   const has = (kind: ClusterProblem['kind']) => problems.some((each) => each.kind === kind);
   const { ready, leased, waiting = 0, rates } = stats;
   const isStartable = ready > (paused.keyCount === undefined ? 0 : (stats.heldBack ?? 0));
@@ -100,6 +100,7 @@ function Marks({ topic: { paused, stats }, problems }: RowProps) {
     paused.receiving && !has('topic-paused') && 'receiving paused',
     paused.keyCount !== undefined && `${plural(paused.keyCount, 'key')} paused`,
     isUnconsumed && !has('no-worker') && 'no consumers',
+    holdsParked && 'dead-letter topic',
   ];
   return (
     <>
@@ -127,7 +128,7 @@ function Marks({ topic: { paused, stats }, problems }: RowProps) {
 }
 
 function Row({ topic, problems, hasFlows }: RowProps & { readonly hasFlows: boolean }) {
-  const { name, stats } = topic;
+  const { name, stats, parkedIn } = topic;
   const countOf = (state: string) => {
     const count = countIn(topic, state);
     if (count === 0) return <span class="muted">0</span>;
@@ -147,6 +148,11 @@ function Row({ topic, problems, hasFlows }: RowProps & { readonly hasFlows: bool
           {state === 'delayed' && stats.retrying !== undefined && (
             <a class="part" href={topicHref(name, { state: 'retrying' })}>
               {formatCount(stats.retrying)} retrying
+            </a>
+          )}
+          {state === 'dead' && parkedIn !== undefined && (
+            <a class="part" href={searchHref({ topic: name, state, only: 'jobs' })}>
+              {stats.dead === 0 ? 'moved to' : 'more in'} <Name text={parkedIn.join(', ')} />
             </a>
           )}
         </td>

@@ -31,6 +31,7 @@ export function TopicsPage({ query }: { query: Query }) {
           query: {
             search: search?.trim() || undefined,
             filter,
+            includeParked: filter === 'dead' || undefined,
             sort,
             reverse,
             cursor: after,

@@ -235,7 +235,7 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     const id = await publish('payments', {});
     await settle('payments', 'reject', { reason: 'Card declined' });
     await visit(`topics/payments/messages/${id}`);
-    await tab.sees(/continues in parked/);
+    await tab.sees(/waits in the dead-letter topic parked/);
     await region('Origin').getByText('Card declined').waitFor();
   });
 
