@@ -151,8 +151,12 @@ function Row({ topic, problems, hasFlows }: RowProps & { readonly hasFlows: bool
             </a>
           )}
           {state === 'dead' && parkedIn !== undefined && (
-            <a class="part" href={searchHref({ topic: name, state, only: 'jobs' })}>
-              {stats.dead === 0 ? 'moved to' : 'more in'} <Name text={parkedIn.join(', ')} />
+            <a
+              class="part"
+              title={`Jobs that die here are moved to ${parkedIn.join(', ')}.`}
+              href={searchHref({ topic: name, state, only: 'jobs' })}
+            >
+              {stats.dead === 0 ? 'all moved' : 'more moved'}
             </a>
           )}
         </td>

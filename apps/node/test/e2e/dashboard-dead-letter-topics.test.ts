@@ -53,8 +53,12 @@ withBrowser('Dead-letter topics in a browser', () => {
   const visit = (tab: DashboardTab, view: string) => tab.page.goto(`${url}/ui/#/${view}`);
   const createToken = async (...scopes: string[]) =>
     (await client.tokens.create({ name: scopes.join(' '), scopes })).token;
-  const listReady = async (topic: string) =>
-    (await Array.fromAsync(client.topic(topic).peek())).map(({ id }) => id);
+
+  async function listReady(topic: string): Promise<string[]> {
+    const ids = [];
+    for await (const { id } of client.topic(topic).peek()) ids.push(id);
+    return ids;
+  }
 
   /** Creates topics that share the dead-letter topic `holder`. */
   async function create(holder: string, ...topics: string[]): Promise<void> {
@@ -145,7 +149,7 @@ withBrowser('Dead-letter topics in a browser', () => {
     await tab.sees('2 topics.');
     await tab.page.getByRole('row', { name: /^bills\. ?failed.*dead-letter topic/ }).waitFor();
     expect(await tab.accessibilityIssues()).toEqual([]);
-    await tab.follow(/^moved to bills/);
+    await tab.follow('all moved');
     await tab.sees(/^Showing 2 jobs\.$/);
   });
 
