@@ -65,7 +65,7 @@ export interface V1Request<Name extends V1EndpointName> {
   readonly name: Name;
   /** Values of path parameters such as `:topic` and `:id`. */
   readonly params?: Readonly<Record<string, string>>;
-  readonly query?: Readonly<Record<string, string | number | undefined>>;
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: V1BodyOf<Name>;
   /** A JSON body that is already serialized. Use instead of `body`. */
