@@ -38,12 +38,20 @@ const listCascade = ({ cascade = [] }: Cascading): Changes =>
     Object.values(EFFECTS).flatMap((effect) => repeat(row[effect], effect, row.topic)),
   );
 
+const listParents = ({ cascade = [] }: Cascading): Changes =>
+  cascade.flatMap((row) => [
+    ...repeat(row.failingParents ?? 0, 'failing parent', row.topic),
+    ...repeat(row.strandedParents ?? 0, 'stranded parent', row.topic),
+  ]);
+
 interface Operation {
   readonly title: string;
   /** Whether a job in a dead-letter topic is reported under the topic that it failed in. */
   readonly selectsParked?: boolean;
   /** Whether the operation is exact only within one log entry. See `docs/internals/queue-rules.md#purges-and-cascades`. */
   readonly needsOneEntry?: boolean;
+  /** Whether the operation stops early, so that its steps cannot know which parents it selects. */
+  readonly isLimited?: boolean;
   run(isDryRun: boolean): Promise<{ readonly direct: Changes; readonly report: Cascading }>;
 }
 
@@ -91,7 +99,8 @@ function bulk({ t, random, jobs }: World): Operation {
       ? random.between(1, 6)
       : undefined;
   const operation = runBulk(t, topic, { action, state, filter, ids }, max);
-  return { ...operation, selectsParked: action === 'redrive' || cause !== undefined };
+  const selectsParked = action === 'redrive' || cause !== undefined;
+  return { ...operation, selectsParked, isLimited: max !== undefined };
 }
 
 function runBulk(
@@ -212,6 +221,26 @@ function compare(
   return after.state === 'dead' && before.state !== 'dead' ? [`failed in ${topic}`] : [];
 }
 
+/** Lists the unchanged ancestors of the jobs that were deleted or rejected. No generated handler catches a failure. */
+function findParents(before: Map<unknown, ListedJob>, after: Map<unknown, ListedJob>): Changes {
+  const isChanged = ({ body, state }: ListedJob): boolean =>
+    !after.has(body) || (state !== 'dead' && after.get(body)?.state === 'dead');
+  const hasFailed = ({ topic, state, origin }: ListedJob): boolean =>
+    state === 'dead' || (topic === 'failed' && origin !== undefined && origin.topic !== topic);
+  const findParent = ({ flow }: ListedJob): ListedJob | undefined =>
+    flow && [...before.values()].find(({ ownFlow }) => ownFlow === flow.id);
+  const parents = new Set<ListedJob>();
+  for (const job of [...before.values()].filter(isChanged)) {
+    for (let parent = findParent(job); parent && !isChanged(parent); parent = findParent(parent)) {
+      if (after.has(job.body) && hasFailed(parent)) break;
+      parents.add(parent);
+    }
+  }
+  return [...parents].map(
+    (job) => `${hasFailed(job) ? 'stranded' : 'failing'} parent in ${job.topic}`,
+  );
+}
+
 const seen = new Set<string>();
 
 it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
@@ -243,6 +272,7 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
           isSpread,
           direct: direct.toSorted(),
           cascade: listCascade(report).toSorted(),
+          parents: operation.isLimited ? [] : listParents(report).toSorted(),
         };
       };
       const preview = await describe(true);
@@ -257,7 +287,11 @@ it.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
         [result.title, isSpread, ...changes.toSorted()],
       );
       expect({ [result.title]: preview }).toEqual({ [result.title]: result });
-      for (const change of result.cascade) seen.add(`${create.name} ${change.split(' ')[0]}`);
+      const endsJobs = !operation.title.includes('redrive') && operation.isLimited !== true;
+      const parents = endsJobs ? findParents(before, after).toSorted() : [];
+      expect({ [result.title]: result.parents }).toEqual({ [result.title]: parents });
+      for (const change of [...result.cascade, ...parents])
+        seen.add(`${create.name} ${change.split(' ')[0]}`);
     }
   },
 );
@@ -291,6 +325,9 @@ it('has generated every kind of cascade', () => {
   const wanted = [
     ...deleting.map((name) => `${name} deleted`),
     'bulk failed',
+    'bulk failing',
+    'bulk stranded',
+    'purge failing',
     'deleteTopic failed',
     'bulk redriven',
     'redrive redriven',

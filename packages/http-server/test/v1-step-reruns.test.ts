@@ -51,6 +51,7 @@ describe.each([
       name,
       kind,
       recordedIn: 'orders',
+      ...(kind === 'call' && { children: { total: 1, completed: 0, failed: 0 } }),
     }));
     expect(forgottenSteps).toEqual([{ id: '1-1', steps }]);
     expect(cascade).toEqual([

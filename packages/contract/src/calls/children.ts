@@ -23,6 +23,10 @@ const childSchema = object({
   topic: [anyString, 'Topic that holds the child now.'],
   id: [anyString, 'ID of the child.'],
   state: stepState,
+  currentState: [
+    stepState[0].exactOptional(),
+    'Present if a step with `settle` has reported the child as dead, and the child has been redriven or removed since.',
+  ],
   result: [z.unknown().exactOptional(), 'Result of a completed child, if it has one.'],
   ...resultDetailFields,
   resultDropped: [
@@ -100,7 +104,7 @@ export const childEndpoints = {
     path: '/v1/topics/:topic/messages/:id/children',
     title: 'List the children of a step',
     summary: 'Returns the published children of a `calls` step with their results, in order.',
-    notes: `A page has up to ${MESSAGES_PER_CALL_MAX} children, and ends after about 4 MiB. The cursor is the index of the first child, so you can request several pages at once. Once a step with \`settle\` has its outcome, a later redrive or purge of a dead child does not change the list. The scopes are the same as for the [list of steps](#list-the-steps-of-a-job).`,
+    notes: `A page has up to ${MESSAGES_PER_CALL_MAX} children, and ends after about 4 MiB. The cursor is the index of the first child, so you can request several pages at once. Once a step with \`settle\` has its outcome, a later redrive or purge of a dead child changes only its \`currentState\`. The scopes are the same as for the [list of steps](#list-the-steps-of-a-job).`,
     access: 'read',
     answeredBy: 'any-node',
     parameters: [

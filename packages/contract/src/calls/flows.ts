@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
-import { callChildrenField } from '../schemas/child-counts.ts';
+import { callChildrenField, childCountsSchema } from '../schemas/child-counts.ts';
 import {
   allMessageStates,
   anyString,
@@ -142,9 +142,18 @@ const summaryFields = {
   cancelled: [integer.exactOptional(), 'Number of cancelled steps, if there are any.'],
 } as const;
 
+const listedJobField = [
+  object({
+    topic: [anyString, 'Topic that holds the job.'],
+    id: [anyString, 'ID of the job.'],
+    children: [childCountsSchema.exactOptional(), 'The children of the job, if it has any.'],
+  }).exactOptional(),
+  'The durable job whose steps the flow holds.',
+] as const;
+
 /** `GET /v1/flows` */
 export const flowPageSchema = object({
-  flows: [z.array(object(summaryFields)), 'Flows, newest first.'],
+  flows: [z.array(object({ ...summaryFields, job: listedJobField })), 'Flows, newest first.'],
   nextCursor,
 });
 

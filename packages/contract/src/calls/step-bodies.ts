@@ -1,6 +1,6 @@
 // The schemas of a durable step, as a worker sends it and as a node reports it.
 import * as z from 'zod';
-import { callChildrenField } from '../schemas/child-counts.ts';
+import { callChildrenField, childCountsSchema } from '../schemas/child-counts.ts';
 import {
   anyString,
   delaySchema,
@@ -400,7 +400,15 @@ export const forgottenStepsField = [
       object({
         id: [anyString, 'ID of the job.'],
         steps: z.array(
-          object({ name: anyString, kind: z.enum(kinds), recordedIn: anyString.exactOptional() }),
+          object({
+            name: anyString,
+            kind: z.enum(kinds),
+            recordedIn: anyString.exactOptional(),
+            children: [
+              childCountsSchema.exactOptional(),
+              'The children of a `call` or `calls` step. The job publishes all of them again, including the completed ones.',
+            ],
+          }),
         ),
       }),
     )

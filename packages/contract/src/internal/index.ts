@@ -149,6 +149,7 @@ export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { countAnswered, describeAnswered, sumAnswered } from '../responses/answered-jobs.ts';
 export { describeCascade, sumCascades } from '../responses/cascades.ts';
+export { type ForgottenStep, describeRepeatedChildren } from '../responses/repeated-children.ts';
 export { describeOverflowLoss, describeRejectionLoss } from '../topics/overflow-loss.ts';
 export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';
 export { crc32 } from '../crc32/index.ts';

@@ -10,7 +10,15 @@ export interface CascadeCounts {
   readonly failed: number;
   /** Number of dead child jobs, at any depth, that are redriven with their parent. */
   readonly redriven: number;
+  /** Number of running ancestors of deleted or rejected children. They fail unless they handle a child's failure. */
+  readonly failingParents?: number;
+  /** Number of failed ancestors of deleted children, which a redrive can no longer repair. */
+  readonly strandedParents?: number;
+  /** Number of redriven jobs that have lost a child. They fail again unless they handle that failure. */
+  readonly failingAgain?: number;
 }
+
+type Effect = Exclude<keyof CascadeCounts, 'topic'>;
 
 /** The part of a result that counts the jobs that change with the selected ones. */
 export interface Cascading {
@@ -23,16 +31,11 @@ export interface Cascading {
 /** Adds up the cascades of several results, and leaves out their other fields. */
 export function sumCascades(results: readonly Cascading[]): Cascading {
   const sums = new Map<string | null, CascadeCounts>();
-  for (const { topic, deleted, failed, redriven } of results.flatMap(
-    ({ cascade = [] }) => cascade,
-  )) {
-    const sum = sums.get(topic) ?? { deleted: 0, failed: 0, redriven: 0 };
-    sums.set(topic, {
-      topic,
-      deleted: sum.deleted + deleted,
-      failed: sum.failed + failed,
-      redriven: sum.redriven + redriven,
-    });
+  for (const { topic, ...counts } of results.flatMap(({ cascade = [] }) => cascade)) {
+    const sum = sums.get(topic);
+    for (const name of Object.keys(counts) as Effect[])
+      counts[name] = (counts[name] ?? 0) + (sum?.[name] ?? 0);
+    sums.set(topic, { ...sum, topic, ...counts });
   }
   return {
     ...(sums.size > 0 && { cascade: [...sums.values()] }),
@@ -41,30 +44,59 @@ export function sumCascades(results: readonly Cascading[]): Cascading {
 }
 
 const WORDS = [
-  ['deleted', 'child job', { preview: 'deletes', bound: 'deletes up to', result: 'deleted' }],
-  ['failed', 'dependent step', { preview: 'fails', bound: 'fails up to', result: 'failed' }],
-  ['redriven', 'child job', { preview: 'redrives', bound: 'redrives up to', result: 'redrove' }],
+  ['deleted', 'child job', 'deletes', 'deleted'],
+  ['failed', 'dependent step', 'fails', 'failed'],
+  ['redriven', 'child job', 'redrives', 'redrove'],
 ] as const;
 
-/** Returns one sentence for each effect, such as `This also deletes 37 child jobs in "pages".` A `bound` previews a part of the counted jobs. */
+/** A parent fails only when it next runs, so a result reads like a preview. */
+const PARENT_WORDS = [
+  ['failingParents', 'will fail, unless the handler deals with the failure of a child.'],
+  [
+    'strandedParents',
+    'will fail again after a redrive, because a redrive does not bring back deleted children.',
+  ],
+  [
+    'failingAgain',
+    'will fail again, because a redrive does not bring back deleted children. To publish those children again, rerun the job from the step that called them.',
+  ],
+] as const;
+
+/**
+ * A `bound` previews a part of the counted jobs. `results` are those of separate requests, each of
+ * which may have counted the same parent.
+ */
+type CascadeTense = 'preview' | 'bound' | 'result' | 'results';
+
+/** Returns one sentence for each effect, such as `This also deletes 37 child jobs in "pages".` */
 export function describeCascade(
   { cascade = [], cascadeIncomplete }: Cascading,
-  tense: 'preview' | 'bound' | 'result',
+  tense: CascadeTense,
 ): string[] {
-  const sentences = WORDS.flatMap(([effect, noun, verbs]) => {
-    const parts = cascade
-      .filter((row) => row[effect] > 0)
-      .map(({ topic, [effect]: count }) => {
-        const place = topic === null ? 'topics that your token cannot see' : `"${topic}"`;
-        return `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'} in ${place}`;
-      });
-    return parts.length === 0
-      ? []
-      : `This also ${verbs[tense]} ${new Intl.ListFormat('en').format(parts)}.`;
-  });
+  const sentences: string[] = [];
+  for (const [effect, noun, present, past] of WORDS) {
+    const jobs = listJobs(cascade, effect, noun);
+    const verb = { preview: present, bound: `${present} up to`, result: past, results: past };
+    if (jobs !== '') sentences.push(`This also ${verb[tense]} ${jobs}.`);
+  }
+  for (const [effect, outcome] of PARENT_WORDS) {
+    const jobs = listJobs(cascade, effect, 'parent job');
+    const isBound = tense === 'bound' || tense === 'results';
+    if (jobs !== '') sentences.push(`${isBound ? 'Up to ' : ''}${jobs} ${outcome}`);
+  }
   if (cascadeIncomplete)
     sentences.push(
       'The count ran out of time, so more child jobs or dependent steps may be affected.',
     );
   return sentences;
+}
+
+function listJobs(cascade: readonly CascadeCounts[], effect: Effect, noun: string): string {
+  const parts = cascade.flatMap(({ topic, [effect]: count = 0 }) => {
+    const place = topic === null ? 'topics that your token cannot see' : `"${topic}"`;
+    return count === 0
+      ? []
+      : `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'} in ${place}`;
+  });
+  return new Intl.ListFormat('en').format(parts);
 }

@@ -28,6 +28,10 @@ export const callChildrenField = [
       'The digests with which a resumed worker compares its bodies. A step without them matches its children by position.',
     ],
     failedIndex: [integer.exactOptional(), 'Index of the child that the step has failed with.'],
+    redrivenLater: [
+      z.literal(true).exactOptional(),
+      "Present if a child was redriven after the step's outcome had become final. The counts follow that child, but the handler does not receive its result.",
+    ],
   }).exactOptional(),
   "The children of a `calls` step. The counts change without raising the job's `revision`.",
 ] as const;

@@ -131,11 +131,15 @@ export interface CallChildren extends Omit<ChildCounts, 'open'>, LeftOut {
   readonly digests?: CallDigests;
   /** The child that the step has failed with. The step then has the message and the reason of that child. */
   readonly failedIndex?: number;
+  /** Set if a child was redriven after the outcome of the step had become final. */
+  readonly redrivenLater?: true;
 }
 
 export interface Child extends FlowStep {
   /** The result of a completed child as JSON text. */
   readonly result: Buffer | undefined;
+  /** The state of a child that has changed since the handler received it as dead. */
+  readonly currentState?: FlowStep['state'];
 }
 
 /** What a flow can be found by. The flow of a durable job has the values of the job's message. */

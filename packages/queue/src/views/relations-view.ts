@@ -79,6 +79,10 @@ export interface RelatedStep extends StepId, Pick<FlowStep, 'topic' | 'topicNumb
   readonly isChild: boolean;
   /** Whether the step is a dead child whose failure the parent has not caught. */
   readonly isDeadChild: boolean;
+  /** Whether the step is a call whose children can still change what the handler receives. */
+  readonly needsChildren: boolean;
+  /** Whether the step is a call that fails in every run, because one of its children was removed. */
+  readonly hasLostChild: boolean;
   /** Whether the step waits for a dependency, and becomes a dead letter if that dependency fails. */
   readonly needsDependency: boolean;
   /** Whether the step is waiting, and can become ready if a child or a dependency fails. */

@@ -320,6 +320,7 @@ const newCall = ({ topic, total, settle, digests }: NewChildren): ModelCall => (
   dead: [],
   settled: new Map(),
   keptReasons: new Map(),
+  redrivenAt: 0,
   hasEscaped: false,
   needsHandler: false,
   isAdmitting: false,

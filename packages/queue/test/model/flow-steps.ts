@@ -304,6 +304,7 @@ function setChildStatus(
   const hasEnded = child.status === 'live' && status !== 'live';
   const settledReason = child.status === 'dead' ? call.settled.get(child) : undefined;
   if (settledReason !== undefined) call.keptReasons.set(child, settledReason);
+  if (child.status === 'dead' && status === 'live') call.redrivenAt = state.at;
   child.status = status;
   if (hasEnded) child.awaitsKey = false;
   call.dead = [

@@ -116,11 +116,14 @@ function describeCall(state: ReferenceState, step: CallStep): FlowStep {
   const { call, status } = step;
   const { open: _open, ...counts } = countChildren([step]);
   const published = call.children.length;
+  const { phase, finishedAt = Infinity } = step.durable;
+  const isRedrivenLater = ['completed', 'caught'].includes(phase) && call.redrivenAt > finishedAt;
   const children: CallChildren = {
     ...counts,
     topic: call.topic,
     published,
     ...(call.settle && { settle: true }),
+    ...(isRedrivenLater && { redrivenLater: true }),
     ...(call.digests && {
       digests: { ordered: call.digests.ordered, unordered: call.digests.unordered },
     }),
@@ -144,7 +147,8 @@ function describeChild(state: ReferenceState, { call, status }: CallStep, child:
   const current = describeMessage(state, child);
   if (reason === undefined) return { ...current, result: child.result };
   const { largeResultBytes: _bytes, resultDropped: _dropped, ...message } = current;
-  return { ...message, state: 'dead', reason, progress: undefined, result: undefined };
+  const change = current.state !== 'dead' && { currentState: current.state };
+  return { ...message, ...change, state: 'dead', reason, progress: undefined, result: undefined };
 }
 
 const describeStep = (state: ReferenceState, step: ModelStep): FlowStep =>

@@ -215,6 +215,8 @@ export interface ModelCall {
   settled: Map<ModelStep, string>;
   /** The reason that each child had when it last left such a `settled`, which counts toward the size of the job. */
   readonly keptReasons: Map<ModelStep, string>;
+  /** When a child was last redriven, or 0. */
+  redrivenAt: number;
   hasEscaped: boolean;
   /** Whether the handler's latest report was about an error of its own. */
   isExcused?: boolean;

@@ -46,7 +46,7 @@ export function* planCommand(
     holder,
     messages,
     admission,
-    ledger: cursor.ledger,
+    cursor,
   });
   // The last job of the page must have time left for its own cascade.
   const endsMs = performance.now() + Math.min(request.countMs / 2, limits.scanMsMax);

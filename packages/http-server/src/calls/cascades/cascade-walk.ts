@@ -7,6 +7,7 @@ import {
   toCallPosition,
 } from '@rrmq/queue/internal';
 import type { Scan } from '../../selecting/scanning.ts';
+import { type ParentOptions, ParentWalk } from './parent-walk.ts';
 
 export type Change = 'delete' | 'reject' | 'redrive';
 export type Effect = 'deleted' | 'failed' | 'redriven';
@@ -92,7 +93,7 @@ export function createAncestorTest(
   };
 }
 
-interface WalkOptions {
+interface WalkOptions extends ParentOptions {
   readonly change: Change;
   readonly rerun?: Rerun | undefined;
   /** When the walk gives up, in the time of `performance.now()`. */
@@ -103,11 +104,12 @@ interface WalkOptions {
   onEffect(step: RelatedStep, effect: Effect): void;
 }
 
-/** Follows a change from the selected jobs to their children and dependents. */
+/** Follows a change from the selected jobs to their children, dependents and parents. */
 export class CascadeWalk {
   isComplete = true;
   readonly #queue: QueueView;
   readonly #options: WalkOptions;
+  readonly #ancestors: ParentWalk;
   /** The flows of the durable jobs whose children have been visited. A rerun both deletes and redrives children. */
   readonly #parents = { delete: new Set<number>(), redrive: new Set<number>() };
   /** For each published flow, the positions of the steps that have ended before this walk, and until now. */
@@ -116,6 +118,7 @@ export class CascadeWalk {
   constructor(queue: QueueView, options: WalkOptions) {
     this.#queue = queue;
     this.#options = options;
+    this.#ancestors = new ParentWalk(queue, options);
   }
 
   /** Returns whether the walk may continue. If not, it is incomplete. */
@@ -132,6 +135,7 @@ export class CascadeWalk {
     if (change === 'delete' && peeked.ownFlow !== undefined)
       yield* this.#addChildren(peeked.ownFlow, change, () => true);
     const step = findStep(this.#queue, peeked);
+    if (step !== undefined) yield* this.#ancestors.addEnded(step, change);
     if (step === undefined || step.dependents.length === 0) return;
     const { now } = yield* this.#findEnded(step.flow);
     for (const dependent of yield* this.#fail(step, now)) {
@@ -150,6 +154,7 @@ export class CascadeWalk {
     const { ownFlow, state } = peeked;
     if (ownFlow === undefined) return;
     const forgotten = new Set(rerun && findForgotten(this.#queue, peeked, rerun));
+    this.#ancestors.addRedriven(ownFlow, (position) => !forgotten.has(position));
     if (forgotten.size > 0)
       yield* this.#addChildren(ownFlow, 'delete', (position) => forgotten.has(position));
     // A job that returns from a dead-letter topic was live all along, so its other children stay as they are.
@@ -179,7 +184,9 @@ export class CascadeWalk {
         if (flow === first && !includes(position)) continue;
         if (!followsParent(change, step) || (wasChanged && (yield* wasChanged(step)))) continue;
         this.#options.onEffect(step, change === 'delete' ? 'deleted' : 'redriven');
-        if (step.ownFlow !== undefined) flows.push(step.ownFlow);
+        if (step.ownFlow === undefined) continue;
+        flows.push(step.ownFlow);
+        if (change === 'redrive') this.#ancestors.addRedriven(step.ownFlow);
       }
     }
   }

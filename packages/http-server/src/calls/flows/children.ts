@@ -109,6 +109,7 @@ function listChildren(call: Call, { topic, query }: Input<'listChildren'>): Repl
     const fields = JSON.stringify({
       index,
       ...describeChild(child),
+      currentState: child.currentState,
       resultDropped,
       reason,
       failure: reason === undefined ? undefined : splitListedReason(reason),

@@ -122,6 +122,11 @@ function describeRow(state: QueueState, id: StepId, row: StepRow): FlowStep | un
   return { ...step, state: status === 'live' ? stateOf(owner, sequence) : 'dead', progress };
 }
 
+function isRedrivenLater({ call, durable }: StepRow): boolean {
+  const isFinal = durable?.phase === 'completed' || durable?.phase === 'caught';
+  return isFinal && (call?.redrivenAt ?? 0) > (durable.finishedAt ?? Infinity);
+}
+
 /** Describes a `calls` step. A failed one looks like the `call` of its failed child. */
 function describeCall(
   state: QueueState,
@@ -137,6 +142,7 @@ function describeCall(
     completed,
     failed: dead + removed,
     ...(leftOut > 0 && { leftOut }),
+    ...(isRedrivenLater(row) && { redrivenLater: true as const }),
   };
   const { digests } = row;
   const children = { topic, ...counts, ...(settle && { settle }), ...(digests && { digests }) };
@@ -166,5 +172,6 @@ export function readChild(state: QueueState, callId: StepId, index: number): Chi
     return Object.assign(child, { result: row.hasResult ? flows.result(id) : undefined });
   const { largeResultBytes: _bytes, resultDropped: _dropped, ...message } = child;
   const { reason } = settledAs;
-  return { ...message, state: 'dead', reason, progress: undefined, result: undefined };
+  const change = child.state !== 'dead' && { currentState: child.state };
+  return { ...message, ...change, state: 'dead', reason, progress: undefined, result: undefined };
 }

@@ -4,7 +4,7 @@ import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { AnswerSearch } from './answered-failures.ts';
 import { hasStepsElsewhere } from './calling-topics.ts';
 import { findNextPosition, hasOpenChildren, isChildOfDeadCall } from './children.ts';
-import { hasMessage, isDeadChild, isOpenStep } from './flow-rows.ts';
+import { type StepRow, hasMessage, isCallStep, isDeadChild, isOpenStep } from './flow-rows.ts';
 import type { Read } from './flows-view.ts';
 import type { StepId } from './flows.ts';
 import { hasRelatedTasks } from './related-tasks.ts';
@@ -35,6 +35,18 @@ function isCancellingSince({ flows, at: now }: QueueState, at: number): boolean 
   });
 }
 
+function needsChildren(step: StepRow): boolean {
+  const { phase } = step.durable ?? {};
+  return isCallStep(step) && (phase === 'pending' || phase === 'running' || phase === 'failed');
+}
+
+function hasLostChild(step: StepRow): boolean {
+  const { call, status } = step;
+  if (call === undefined) return status === 'removed' && needsChildren(step);
+  // With `settle`, the failure of a child fails the job only if the handler throws it.
+  return call.removed > 0 && (call.settle ? call.thrown === 'child' : needsChildren(step));
+}
+
 function describeStep(state: QueueState, id: StepId): RelatedStep | undefined {
   const row = state.flows.step(id);
   if (row === undefined) return undefined;
@@ -55,6 +67,8 @@ function describeStep(state: QueueState, id: StepId): RelatedStep | undefined {
     isStored: owner !== undefined,
     isChild: row.durable?.kind === 'call' || isChildPosition(id.position),
     isDeadChild: hasMessage(row) && (isDeadChild(row) || isChildOfDeadCall(state.flows, id, row)),
+    needsChildren: needsChildren(row),
+    hasLostChild: hasLostChild(row),
     needsDependency: status === 'live' && row.waitingFor > 0 && !row.runAnyway,
     mayWake:
       (row.runAnyway || row.durable?.kind === 'job') &&
