@@ -75,6 +75,63 @@ describe('a cascade', () => {
   });
 });
 
+describe('the parent of removed children', () => {
+  /** Starts a job with three children. With `dies`, the last child and the job become dead letters. */
+  async function createFanOut(dies: boolean) {
+    const { client } = real;
+    families += 1;
+    const [topic, children] = [`documents${families}`, `pages${families}`];
+    for (const name of [topic, children]) await client.topics.create(name, { maxFailures: 1 });
+    const { id } = await client.topic(topic).publish(1);
+    const parent = client
+      .topic(topic)
+      .consume((job) => job.callMany('page', children, [1, 2, 3]), { onError: () => undefined });
+    await until('the children are published', async () => (await stats(children)).ready === 3);
+    for (const job of dies ? await client.topic(children).receive({ max: 3 }) : [])
+      await (job.body === 3 ? job.reject('Unreadable') : job.ack());
+    if (dies) await until('the job is dead', async () => (await stats(topic)).dead === 1);
+    await parent.stop();
+    return { topic, children, id };
+  }
+
+  it.each(['topic purge PAGES', 'topic purge PAGES --since 1h', 'topic delete PAGES'])(
+    'is part of the question and the result of rrmq %s',
+    async (template) => {
+      const { topic, children } = await createFanOut(false);
+      const line = template.replace('PAGES', children);
+      const sentence = `1 parent job in "${topic}" will fail, unless`;
+      expect((await run(line)).err).toContain(`? ${sentence}`);
+      expect((await run(`${line} --yes`)).err).toContain(sentence);
+    },
+  );
+
+  it('is a bound if several IDs are cancelled', async () => {
+    const { topic, children } = await createFanOut(false);
+    const ids = (await real.client.topic(children).receive({ max: 2 })).map(({ id }) => id);
+    expect((await run(`cancel ${children} ${ids.join(' ')}`)).err).toContain(
+      `Up to 2 parent jobs in "${topic}" will fail`,
+    );
+  });
+
+  it('is named before its dead children are deleted, and by its redrive afterward', async () => {
+    const { topic, children, id } = await createFanOut(true);
+    const sentence = `1 parent job in "${topic}" will fail again`;
+    expect((await run(`dead purge ${children}`)).err).toContain(`${sentence} after a redrive`);
+    await run(`dead purge ${children} --yes`);
+    for (const flag of ['--dry-run', '--yes'])
+      expect((await run(`dead redrive ${topic} ${id} ${flag}`)).err).toContain(
+        `${sentence}, because a redrive does not bring back deleted children.`,
+      );
+  });
+
+  it('counts the completed children that --from-step repeats', async () => {
+    const { topic, id } = await createFanOut(true);
+    expect((await run(`dead redrive ${topic} ${id} --from-step page --dry-run`)).err).toContain(
+      'This repeats 3 child jobs, including 2 that have already completed. To repeat only the dead children, redrive without --from-step.',
+    );
+  });
+});
+
 it('changes nothing if a value is empty', async () => {
   const { topic } = await createFamily('');
   const filters = [

@@ -64,6 +64,7 @@ Examples:
       const what = `${formatQuantity(cancelled, 'job')}${key === undefined ? '' : ` with key "${key}"`} in "${topic}"`;
       await reportChange(session, cascade, {
         isDryRun: dryRun,
+        isSum: key === undefined && cancelled > 1,
         text: `${dryRun ? 'Would cancel' : 'Canceled'} ${what}.`,
         record: { topic, cancelled },
         columns: ['cancelled'],

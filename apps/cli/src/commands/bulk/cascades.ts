@@ -11,6 +11,8 @@ export const withCascade = (text: string, preview: Cascading): string =>
 
 interface Report {
   readonly isDryRun: boolean | undefined;
+  /** Whether the result adds up separate requests. */
+  readonly isSum?: boolean;
   /** The sentence for a terminal. */
   readonly text: string;
   readonly record: Readonly<Record<string, unknown>>;
@@ -22,9 +24,10 @@ interface Report {
 export async function reportChange(
   { io, output }: Session,
   result: Cascading,
-  { isDryRun, text, record, columns }: Report,
+  { isDryRun, isSum = false, text, record, columns }: Report,
 ): Promise<void> {
-  const sentences = describeCascade(result, isDryRun === true ? 'preview' : 'result');
+  const past = isSum ? 'results' : 'result';
+  const sentences = describeCascade(result, isDryRun === true ? 'preview' : past);
   if (output.isInteractive) return output.note([text, ...sentences].join(' '));
   for (const sentence of sentences) await tryWrite(io.stderr, `${onOneLine(sentence)}\n`);
   return output.record(

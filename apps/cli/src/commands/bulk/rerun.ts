@@ -1,5 +1,6 @@
 // Previews and confirms a redrive that reruns jobs from a durable step.
 import type { BulkResult } from '@rrmq/client';
+import { describeRepeatedChildren } from '@rrmq/contract/internal';
 import { defined } from '../../command.ts';
 import type { Session } from '../../session.ts';
 import { field } from '../../terminal/drawing.ts';
@@ -17,12 +18,14 @@ interface Rerun {
   readonly confirm: ((question: string) => Promise<void>) | undefined;
 }
 
+const ALTERNATIVE = 'To repeat only the dead children, redrive without --from-step.';
+
 /** Reruns the given dead letters and reports the result. The IDs that are not dead letters are returned in `unknown`. */
 export async function rerunFromStep(
   session: Session,
   { isDryRun, confirm, ...selection }: Rerun,
 ): Promise<BulkResult & { readonly unknown: readonly string[] }> {
-  const { client, call } = session;
+  const { io, client, call } = session;
   const { topic, ids, fromStep, to = topic } = selection;
   const describe = ({ changed }: BulkResult): string =>
     `${formatQuantity(changed, 'job')} to "${to}" to rerun from step "${fromStep}"`;
@@ -32,6 +35,9 @@ export async function rerunFromStep(
     ids,
   );
   await showForgotten(session, preview);
+  const forgotten = (preview.forgottenSteps ?? []).flatMap(({ steps }) => steps);
+  const repeated = describeRepeatedChildren(forgotten, ALTERNATIVE);
+  if (repeated !== undefined) warn(io, repeated);
   const hasWork = !isDryRun && preview.changed > 0;
   if (hasWork) await confirm?.(withCascade(`Move ${describe(preview)}?`, preview));
   // The cursor leaves out a job that has failed again since the preview, because its steps may have changed.
