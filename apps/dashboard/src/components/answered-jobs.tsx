@@ -15,7 +15,7 @@ export function AnsweredChoice({ preview = {}, isIncluded, onChange }: AnsweredP
     <>
       <p class="banner warn" role="status">
         {isIncluded
-          ? 'This also runs the children whose failure a parent has handled. The redrive does not undo what the parent did, so a refunded order can be shipped.'
+          ? 'This also runs the children whose failure a parent has handled. The redrive does not undo what the parent did, so a refunded order can be shipped. A parent that has gone on does not receive their results.'
           : describeAnswered(preview, 'This skips').join(' ')}
       </p>
       <label class="check">

@@ -1,5 +1,6 @@
 import type { FlowSummary } from '@rrmq/contract';
-import { formatCount, formatDuration } from '../format.ts';
+import type { ComponentChildren } from 'preact';
+import { formatCount, formatDuration, plural } from '../format.ts';
 
 /** Shows the shares of a flow's steps that have completed and failed. */
 export function FlowBar(flow: FlowSummary) {
@@ -10,18 +11,39 @@ export function FlowBar(flow: FlowSummary) {
   const size = flow.size - (flow.durable ? 1 : 0);
   const isCancelled = flow.state === 'cancelled';
   return (
+    <Bar total={size} completed={completed} failed={isCancelled ? 0 : failed}>
+      {formatCount(completed)} of {flow.durable ? plural(size, 'step') : formatCount(size)}{' '}
+      completed
+      {failed > 0 && `, ${formatCount(failed)} ${isCancelled ? 'not completed' : 'failed'}`}
+      {cancelled > 0 && `, ${formatCount(cancelled)} cancelled`}
+    </Bar>
+  );
+}
+
+interface Shares {
+  readonly total: number;
+  readonly completed: number;
+  readonly failed: number;
+}
+
+/** Shows the children of a durable job, because one of its steps can stand for thousands. */
+export function ChildBar({ total, completed, failed }: Shares) {
+  return (
+    <Bar total={total} completed={completed} failed={failed}>
+      {formatCount(completed)} of {plural(total, 'child job')} completed
+      {failed > 0 && `, ${formatCount(failed)} failed`}
+    </Bar>
+  );
+}
+
+function Bar({ total, completed, failed, children }: Shares & { children: ComponentChildren }) {
+  return (
     <span class="flow-bar">
       <span class="track" aria-hidden="true">
-        <i class="completed" style={{ width: `${(100 * completed) / size}%` }} />
-        {failed > 0 && !isCancelled && (
-          <i class="dead" style={{ width: `${(100 * failed) / size}%` }} />
-        )}
+        <i class="completed" style={{ width: `${(100 * completed) / total}%` }} />
+        {failed > 0 && <i class="dead" style={{ width: `${(100 * failed) / total}%` }} />}
       </span>
-      <span>
-        {formatCount(completed)} of {formatCount(size)} completed
-        {failed > 0 && `, ${formatCount(failed)} ${isCancelled ? 'not completed' : 'failed'}`}
-        {cancelled > 0 && `, ${formatCount(cancelled)} cancelled`}
-      </span>
+      <span>{children}</span>
     </span>
   );
 }

@@ -73,7 +73,8 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
       <div class="heading">
         <h1>
           <a href={flowsHref()}>Flows</a> <span class="muted">/</span>{' '}
-          {flow && <Name text={flow.name} />} <small class="muted unbroken">{id}</small>
+          {flow && <Name text={flow.name} />}{' '}
+          <small class="muted unbroken">{flow?.durable ? `job ${flow.steps[0]?.id}` : id}</small>
         </h1>
         {flow && (
           <span class={`pill ${flow.state}`} role="status">

@@ -9,7 +9,7 @@ import { plural } from '../format.ts';
 import { Moment } from '../messages/moment.tsx';
 import { usePoll } from '../polling.ts';
 import { type Query, flowHref, flowsHref, go } from '../route.ts';
-import { FlowBar, formatRunTime } from './flow-bar.tsx';
+import { ChildBar, FlowBar, formatRunTime } from './flow-bar.tsx';
 
 const PAGE_FLOWS = 25;
 /** Limits the cost of one poll if few flows match. The user can continue with the Next link. */
@@ -149,7 +149,8 @@ export function FlowTable({ flows }: Pick<FlowPage, 'flows'>) {
             <tr key={flow.id}>
               <th scope="row" class="name">
                 <a href={flowHref(flow.id)}>
-                  <Name text={flow.name} /> <small class="muted unbroken">{flow.id}</small>
+                  <Name text={flow.job?.topic ?? flow.name} />{' '}
+                  <small class="muted unbroken">{flow.job ? `job ${flow.job.id}` : flow.id}</small>
                 </a>
                 <Identity flow={flow} />
               </th>
@@ -158,6 +159,7 @@ export function FlowTable({ flows }: Pick<FlowPage, 'flows'>) {
               </td>
               <td class="wide">
                 <FlowBar {...flow} />
+                {flow.job?.children && <ChildBar {...flow.job.children} />}
               </td>
               <td class="number" data-label="Duration">
                 {formatRunTime(flow)}

@@ -1,13 +1,13 @@
 // The dialog that counts the messages of a bulk action, asks for confirmation and runs the action in steps.
-import { type BulkProgress, type BulkTotals, countAnswered } from '@rrmq/contract/internal';
+import type { BulkProgress, BulkTotals } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, read, topicPath } from '../api.ts';
-import { continueFrom, runBulk, startAfter } from '../bulk.ts';
+import { continueFrom, describeSkips, runBulk, startAfter } from '../bulk.ts';
 import { AnsweredChoice, withAnswered } from '../components/answered-jobs.tsx';
 import { CascadeNotice, DRY_RUN, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field, textOf, trimEdited } from '../components/forms.tsx';
 import { Problem, notify } from '../components/notices.tsx';
-import { formatCount, plural } from '../format.ts';
+import { plural } from '../format.ts';
 import { noteChange, pause } from '../polling.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
 import { countIn } from '../topics/counts.ts';
@@ -161,29 +161,16 @@ function Count({ topic, preview }: { topic: string; preview: Preview }) {
   );
 }
 
-const REFUSALS = {
-  paused: 'publishing to the destination topic is paused',
-  'topic-full': 'the destination topic is full',
-  'message-too-large': 'they are too large for the destination topic',
-};
-
-/** Returns a sentence that starts with `verb` for each reason to skip selected jobs. */
-function describeSkips(verb: string, totals: BulkTotals): string[] {
-  const { matched, changed, blocked, stranded = 0, refusal } = totals;
-  const why = refusal === undefined ? 'their state has changed' : REFUSALS[refusal];
-  const skips = [
-    [matched - changed - blocked - countAnswered(totals), `because ${why}`],
-    [blocked - stranded, 'that must wait for another job'],
-    [stranded, 'that depend on a job that was deleted or is not selected'],
-  ] as const;
-  return skips.flatMap(([count, reason]) =>
-    count > 0 ? `${verb} ${formatCount(count)} ${reason}.` : [],
-  );
+/** Explains why an operation no longer finds some of the jobs that the user has seen. */
+function describeMissing(count: number): string[] {
+  if (count <= 0) return [];
+  const jobs = `${plural(count, 'job')} ${count === 1 ? 'has' : 'have'}`;
+  return [`${jobs} completed, been removed or changed state in the meantime.`];
 }
 
-function resultOf(action: Action, totals: BulkTotals): string {
+function resultOf(action: Action, totals: BulkTotals, missing = 0): string {
   const done = `${ACTIONS[action].done} ${plural(totals.changed, 'job')}.`;
-  const text = [done, ...describeSkips('Skipped', totals)].join(' ');
+  const text = [done, ...describeMissing(missing), ...describeSkips('Skipped', totals)].join(' ');
   return withCascade(withAnswered(text, totals), totals);
 }
 
@@ -209,7 +196,13 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
     ...(includeAnswered && { includeAnswered }),
   };
   const preview = usePreview(topic, request);
-  const skips = preview.counted ? describeSkips('This skips', preview.counted.totals) : [];
+  const matched = preview.counted?.totals.matched ?? 0;
+  // A narrowed state leaves out some of the listed jobs on purpose.
+  const listed = chosen.state === props.chosen.state ? chosen.ids : undefined;
+  const skips = [
+    ...(listed && preview.isComplete && matched === 0 ? describeMissing(listed.length) : []),
+    ...(preview.counted ? describeSkips('This skips', preview.counted.totals) : []),
+  ];
   const submit = async (form: FormData) => {
     const reason = textOf(form, 'reason');
     const body = { ...request, ...(reason && { reason }) };
@@ -224,7 +217,10 @@ export function BulkDialog(props: BulkProps & DialogProps & { action: Action }) 
       return undefined;
     }
     if (sum.changed > 0 && sum.changed === sum.matched) onDone?.(action);
-    return resultOf(action, sum);
+    // Other jobs can enter a state while some leave it, so only these differences are exact.
+    const isComparable = chosen.ids !== undefined || sum.matched === 0;
+    const expected = Math.max(matched, preview.count);
+    return resultOf(action, sum, isComparable ? expected - sum.matched : 0);
   };
   return (
     <Dialog

@@ -6,12 +6,16 @@ type Counts = NonNullable<Listed['children']>;
 /** Shows how many children of a job or a step have finished. */
 export function ChildCounts({ counts }: { counts: Counts }) {
   const { total, completed, failed, leftOut = 0 } = counts;
+  const finished = completed + failed + leftOut;
+  // A few failures among thousands of children must stay visible.
+  const failedWidth = failed === 0 ? '0px' : `max(4px, ${(100 * failed) / finished}%)`;
   return (
     <span class="progress-bar child-counts">
       <progress
         aria-label="Finished children"
         max={total || 1}
-        value={completed + failed + leftOut}
+        value={finished}
+        style={{ '--failed-width': failedWidth }}
       />
       <span>
         {formatCount(completed)} of {formatCount(total)} completed

@@ -1,6 +1,6 @@
 import type { V1ReplyOf } from '@rrmq/contract';
 import { type JobStepBody, jsonMembers, propertySource } from '@rrmq/contract/internal';
-import { type CallOptions, freshnessOf, messagePath, request } from '../api.ts';
+import { type CallOptions, freshnessOf, messagePath, read, request } from '../api.ts';
 import { changes } from '../polling.ts';
 
 /** A step with the source text of its result and its description, which keeps large numbers exact. */
@@ -72,6 +72,25 @@ export async function fetchSteps(
   }
   cache.latest = { version, list, freshUntilMs: performance.now() + chars / POLLED_CHARS_PER_MS };
   return list;
+}
+
+export type ChildPage = V1ReplyOf<'listChildren'>;
+
+/** Yields the failed children of a `calls` step. The node reads every child, so a page can be empty. */
+export async function* readFailedChildren(
+  { topic, id }: Job,
+  step: string,
+  signal: AbortSignal,
+): AsyncGenerator<ChildPage> {
+  for (let cursor: string | null | undefined; cursor !== null;) {
+    const options = { query: { step, failed: 'true', cursor }, signal };
+    const page: ChildPage = await read<'listChildren'>(
+      `${messagePath(topic, id)}/children`,
+      options,
+    );
+    yield page;
+    cursor = page.nextCursor;
+  }
 }
 
 /** Loads the source text of a result that `fetchSteps` left out. */

@@ -34,10 +34,13 @@ export function StepDetails({ job, step, isOver, onSignal }: Props) {
       {step.difference && <Difference difference={step.difference} />}
       <WaitDescription step={step} />
       {step.children && <FanOut counts={step.children} />}
-      {step.children && step.children.failed > 0 && (
-        <FailedChildren job={job} step={step.name} failed={step.children.failed} />
+      {step.children && (step.children.failed > 0 || step.children.redrivenLater) && (
+        <FailedChildren job={job} step={step.name} counts={step.children} />
       )}
       {step.child && <Child {...step.child} />}
+      {hasLostChild(step) && !isOver && (
+        <p>A redrive does not bring that child back. Only a rerun from this step does.</p>
+      )}
       {attempts.map((attempt, index) => (
         <Attempt
           key={attempt.number}
@@ -62,6 +65,9 @@ function Difference({ difference }: { readonly difference: keyof typeof DIFFEREN
     </p>
   );
 }
+
+const hasLostChild = ({ phase, child }: JobStep): boolean =>
+  phase === 'failed' && child?.state === 'removed';
 
 function describeFailure({ state, error, reason }: JobStep): string | undefined {
   const { message = reason, stack = '' } = error ?? {};

@@ -5,6 +5,11 @@ import { groupBy } from '../flows/flow.ts';
 import { formatCount, formatDateTime, formatDuration, plural } from '../format.ts';
 import { may } from '../session.ts';
 import type { Job, JobStep, StepList } from './job-steps.ts';
+import {
+  type ChildRedrive,
+  RedriveChildrenDialog,
+  findChildRedrive,
+} from './redrive-children-dialog.tsx';
 import { type Rerun, RerunDialog, findRerun } from './rerun-dialog.tsx';
 import { SignalDialog } from './signal-dialog.tsx';
 import { StepDetails } from './step-details.tsx';
@@ -75,6 +80,23 @@ function Summary({ steps, isOver, onSignal }: SummaryProps) {
   );
 }
 
+/** Warns that the counts of children are better than what the job has received. */
+function LateChildren({ steps }: Pick<StepList, 'steps'>) {
+  const [first, ...others] = steps.filter(({ children }) => children?.redrivenLater);
+  if (first === undefined) return null;
+  return (
+    <p class="banner warn">
+      Some children of the step{' '}
+      <b>
+        <Name text={first.name} />
+      </b>
+      {others.length > 0 && ` and of ${plural(others.length, 'other step')}`} were redriven after
+      the job had gone on without them. The counts include those children, but the job has not
+      received their results.
+    </p>
+  );
+}
+
 interface Props extends StepList {
   readonly job: Job;
   /** When the job completed or failed. */
@@ -87,6 +109,7 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
   const [showsAll, setShowsAll] = useState(false);
   const [signal, setSignal] = useState<JobStep | undefined>(undefined);
   const [rerun, setRerun] = useState<Rerun | undefined>(undefined);
+  const [redrive, setRedrive] = useState<ChildRedrive | undefined>(undefined);
   if (steps.length + unreadSignals.length === 0) return null;
   const showsTopics = hasForeignSteps(steps, job.topic);
   const shown = showsAll ? steps : omitSimilar(steps);
@@ -100,6 +123,7 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
   const isOver = job.state === 'completed' || job.state === 'removed';
   return (
     <>
+      <LateChildren steps={steps} />
       <section class="card flush panel" aria-label="Steps">
         <header>
           <h2>Steps</h2>
@@ -133,6 +157,8 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
             const [label, tone] = PHASES[resolveStepPhase(step)];
             const topic = showsTopics ? recordedIn : undefined;
             const action = findRerun(job, step);
+            const childRedrive = findChildRedrive(job, step);
+            const fullName = topic === undefined ? name : `${name} in ${topic}`;
             return (
               <li key={JSON.stringify([kind, name, recordedIn])}>
                 <span>
@@ -169,9 +195,22 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
                     isOver={isOver}
                     onSignal={may('publish', job.topic) ? () => setSignal(step) : undefined}
                   />
+                  {childRedrive && (
+                    <button
+                      class={
+                        childRedrive.withParent && step.child?.state === 'dead'
+                          ? 'primary'
+                          : undefined
+                      }
+                      aria-label={`Redrive dead children: ${fullName}`}
+                      onClick={() => setRedrive(childRedrive)}
+                    >
+                      Redrive dead children
+                    </button>
+                  )}
                   {action && (
                     <button
-                      aria-label={`Rerun from here: ${name}${topic === undefined ? '' : ` in ${topic}`}`}
+                      aria-label={`Rerun from here: ${fullName}`}
                       onClick={() => setRerun(action)}
                     >
                       Rerun from here
@@ -193,6 +232,7 @@ export function StepTimeline({ job, steps, unreadSignals = [], endedAt, onRerun 
       {signal !== undefined && (
         <SignalDialog job={job} wait={signal} onClose={() => setSignal(undefined)} />
       )}
+      {redrive && <RedriveChildrenDialog redrive={redrive} onClose={() => setRedrive(undefined)} />}
       {rerun && <RerunDialog rerun={rerun} onRerun={onRerun} onClose={() => setRerun(undefined)} />}
     </>
   );

@@ -89,7 +89,7 @@ withBrowser("The dashboard's dialogs", () => {
   it('say that cancelling a durable job deletes its steps, and show that it was cancelled', async () => {
     const { flow } = await startDurable('trips');
     await visit(`flows/${flow}`);
-    await tab.press('Cancel flow');
+    await tab.press('Cancel job');
     await tab.sees(
       /the job and its 4 steps, including the results .* also discards 2 unfinished child jobs/,
     );

@@ -120,7 +120,7 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
     await tab.follow('Flows');
     await tab.follow('Show durable jobs');
     await tab.sees(/^durable job/);
-    await tab.follow(/^documents flow-/);
+    await tab.follow(/^documents job /);
     await tab.press('Send signal approved');
     await tab.enter({ Payload: '{by' });
     await tab.confirm('Send');
