@@ -95,7 +95,7 @@ export function RedriveChildrenDialog({
     String(isIncluded),
   );
   const preview = previews && sumTotals(previews.map(({ counted }) => counted.totals));
-  const noun = redrive.withParent ? 'job' : 'child job';
+  const noun = redrive.withParent ? 'parent job' : 'child job';
   const submit = async () => {
     const results: BulkTotals[] = [];
     for (const { part, counted } of previews ?? []) {

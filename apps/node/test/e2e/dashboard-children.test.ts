@@ -78,7 +78,7 @@ withBrowser('The children of a job in a browser', () => {
     await dialogSays('This also redrives 3 child jobs in "scans-pages".');
     await expectAccessible();
     await tab.confirm('Redrive');
-    await tab.sees('Redrove 1 job. This also redrove 3 child jobs');
+    await tab.sees('Redrove 1 parent job. This also redrove 3 child jobs');
     expect(await finishChildren(job.pages)).toBe(DEAD_CHILDREN);
     await untilParent('scans', 'acked');
   });

@@ -58,7 +58,7 @@ const PARENT_WORDS = [
   ],
   [
     'failingAgain',
-    'will fail again, because a redrive does not bring back deleted children. To publish those children again, rerun the job from the step that called them.',
+    'will fail again, because a redrive does not bring back deleted children. Only a rerun from their step does, and it repeats all children of that step.',
   ],
 ] as const;
 
