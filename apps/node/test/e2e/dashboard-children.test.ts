@@ -21,7 +21,11 @@ withBrowser('The children of a job in a browser', () => {
     tab = await DashboardTab.open(browser, `${embedded.queue.url}/ui/#/workers`);
   });
 
-  afterEach(() => expect(tab.errors.splice(0)).toEqual([]));
+  function expectNoErrors(): void {
+    expect(tab.errors.splice(0)).toEqual([]);
+  }
+
+  afterEach(expectNoErrors);
 
   afterAll(() => Promise.all([browser.close(), embedded[Symbol.asyncDispose]()]));
 
