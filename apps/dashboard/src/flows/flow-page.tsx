@@ -5,6 +5,7 @@ import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { formatCount, plural } from '../format.ts';
+import { EndedJob } from '../messages/ending.tsx';
 import { Moment } from '../messages/moment.tsx';
 import { firstLineOf } from '../messages/reason.tsx';
 import { attempt } from '../observations.ts';
@@ -117,6 +118,13 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
 function Gone({ last, isCancelled }: { last: FlowBody | undefined; isCancelled: boolean }) {
   const ending = isCancelled ? 'was cancelled' : 'has ended';
   const title = last ? `This ${last.durable ? 'job' : 'flow'} ${ending}.` : 'Flow not found.';
+  const job = last?.durable && !isCancelled ? last.steps[0] : undefined;
+  if (job !== undefined)
+    return (
+      <EndedJob topic={job.topic} id={job.id} title={title}>
+        <p>The steps of a durable job are deleted when the job leaves its topic.</p>
+      </EndedJob>
+    );
   return (
     <Empty title={title}>
       {last?.durable !== true && (

@@ -280,8 +280,12 @@ withBrowser('Dead-letter topics in a browser', () => {
     await v1(url, 'POST', 'topics/trips/steps', { token, steps: [CHARGE] });
     await using tab = await open(`topics/trips/messages/${id}`);
     await tab.sees('This job is leased');
+    const { ownFlow } = (await v1(url, 'GET', `topics/trips/messages/${id}`)).body;
+    await using flow = await open(`flows/${String(ownFlow)}`);
+    await flow.sees('charge');
     await v1(url, 'POST', 'topics/trips/ack', { tokens: [token], result: 'booked' });
     await tab.sees('This job is no longer in its topic. It has completed.');
+    await flow.sees('This job has completed.');
 
     await using later = await open(`topics/trips/messages/${id}`);
     await later.sees('This job has completed.');
