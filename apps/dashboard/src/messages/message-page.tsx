@@ -10,7 +10,7 @@ import { Pairs } from '../components/pairs.tsx';
 import { formatBytes, formatCount, formatDuration } from '../format.ts';
 import { OutputView } from '../output/output-view.tsx';
 import { noteChange } from '../polling.ts';
-import { flowHref, go, messageHref, searchHref, topicHref, topicsHref } from '../route.ts';
+import { flowHref, messageHref, prepareGo, searchHref, topicHref, topicsHref } from '../route.ts';
 import { may } from '../session.ts';
 import type { Rerun } from '../steps/rerun-dialog.tsx';
 import { SignalDialog } from '../steps/signal-dialog.tsx';
@@ -140,6 +140,7 @@ function Steps({ message, topic: { name }, steps, isGone }: Loaded) {
     state: isGone ? 'removed' : state,
     failedIn: origin?.topic,
   };
+  const go = prepareGo();
   // A dead-letter topic no longer finds a job that has left it.
   const follow = ({ to }: Rerun) => to !== name && go(messageHref(to, originalId));
   return (
@@ -151,6 +152,7 @@ function MessageActions(props: Loaded & { readonly onRedriven: () => void }) {
   const { message, isGone, parkedFrom } = props;
   const { name } = props.topic;
   const { id, state } = message;
+  const go = prepareGo();
   const onDone = (action: Action): void => {
     if (action === 'delete') go(topicHref(name));
     if (action === 'redrive') props.onRedriven();
@@ -203,6 +205,7 @@ function RedriveParked(
 ) {
   const { message, source, onRedriven } = props;
   const { originalId: id = message.id } = message;
+  const go = prepareGo();
   const onDone = (): void => {
     onRedriven();
     // A dead-letter topic no longer finds a job that has left it.

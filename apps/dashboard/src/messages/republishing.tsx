@@ -11,7 +11,7 @@ import {
 } from '../components/cascade.tsx';
 import { Name } from '../components/name.tsx';
 import { messageOf } from '../components/notices.tsx';
-import { go, topicHref } from '../route.ts';
+import { prepareGo, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { useLifetime } from '../store.ts';
 import { type Message, checkUnedited } from './content.ts';
@@ -41,7 +41,11 @@ async function previewDeletion(props: Original, signal: AbortSignal) {
   );
 }
 
-async function deleteOriginal(props: Original, published: string): Promise<string> {
+async function deleteOriginal(
+  props: Original,
+  published: string,
+  go: (href: string) => void,
+): Promise<string> {
   const result = await requestDeletion(props).catch((error: unknown) => {
     throw new Error(`${published} The original could not be deleted. ${messageOf(error)}`);
   });
@@ -72,6 +76,7 @@ export function useReplacement(topic: string, original: Message | undefined): Re
   );
   const lifetime = useLifetime();
   const isPublished = useRef(false);
+  const go = prepareGo();
   return {
     isChosen,
     choose,
@@ -85,7 +90,7 @@ export function useReplacement(topic: string, original: Message | undefined): Re
     },
     async finish(published) {
       isPublished.current = true;
-      return replaced ? deleteOriginal(replaced, published) : published;
+      return replaced ? deleteOriginal(replaced, published, go) : published;
     },
   };
 }

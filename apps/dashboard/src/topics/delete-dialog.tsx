@@ -4,7 +4,7 @@ import { call, read, topicPath } from '../api.ts';
 import { CascadeNotice, DRY_RUN, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps, Field } from '../components/forms.tsx';
 import { plural } from '../format.ts';
-import { go, topicsHref } from '../route.ts';
+import { prepareGo, topicsHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';
 import { countIn } from './counts.ts';
 import { etagOf } from './settings-dialog.tsx';
@@ -71,6 +71,7 @@ export function DeleteDialog({ topic, onClose }: DialogProps & { readonly topic:
   const describeJobs = (count: number): string =>
     `its ${plural(count, 'job')}${completed > 0 ? `, as well as ${plural(completed, 'completed job')}` : ''}`;
   const submit = async () => {
+    const go = prepareGo();
     const { messages, ...cascade } = await call<'deleteTopic'>(topicPath(topic.name), {
       method: 'DELETE',
       headers: { 'If-Match': etagOf(topic) },
