@@ -2,6 +2,7 @@
 import { type BulkProgress, countAnswered } from '@rrmq/contract/internal';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { type SeriesProgress, previewSeries, runSeries, startSeries } from '../bulk-series.ts';
 import { AnsweredChoice, withAnswered } from '../components/answered-jobs.tsx';
 import { CascadeNotice, withCascade } from '../components/cascade.tsx';
 import { NumberField } from '../components/fields.tsx';
@@ -16,7 +17,6 @@ import { RejectLosses } from '../messages/reject-losses.tsx';
 import { noteChange, pause } from '../polling.ts';
 import type { Query } from '../route.ts';
 import { useAsyncEffect, useLifetime } from '../store.ts';
-import { type SeriesProgress, previewSeries, runSeries, startSeries } from './bulk-series.ts';
 import { TEXT_FILTERS } from './search-filters.tsx';
 import { TIME_EXAMPLES, type TimeRange, formatTimeInput, resolveRange } from './time-input.ts';
 

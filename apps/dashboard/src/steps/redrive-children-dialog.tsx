@@ -1,13 +1,8 @@
 // Repeats only the dead children of a `calls` step, unlike a rerun, which repeats all of them.
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
-import {
-  type BulkProgress,
-  type BulkTotals,
-  sumAnswered,
-  sumCascades,
-} from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
-import { continueFrom, describeSkips, runBulk, startAfter } from '../bulk.ts';
+import { previewSeries, runSeries, startSeries } from '../bulk-series.ts';
+import { describeSkips } from '../bulk.ts';
 import { AnsweredChoice, withAnswered } from '../components/answered-jobs.tsx';
 import { CascadeNotice, useDryRun, withCascade } from '../components/cascade.tsx';
 import { Dialog, type DialogProps } from '../components/forms.tsx';
@@ -58,30 +53,12 @@ const toOperation = ({ topic, ids }: Part, includeAnswered: boolean) => ({
 });
 
 async function previewRedrive(redrive: ChildRedrive, isIncluded: boolean, signal: AbortSignal) {
-  const previews: { readonly part: Part; readonly counted: BulkProgress }[] = [];
-  for (const part of await listParts(redrive, signal)) {
-    let counted: BulkProgress | undefined;
-    const operation = { ...toOperation(part, isIncluded), isDryRun: true };
-    for await (const progress of runBulk(operation, signal)) counted = progress;
-    if (counted !== undefined) previews.push({ part, counted });
-  }
-  return previews;
-}
-
-function sumTotals(all: readonly BulkTotals[]): BulkTotals {
-  const sum = (name: 'matched' | 'changed' | 'blocked' | 'stranded'): number =>
-    all.reduce((count, totals) => count + (totals[name] ?? 0), 0);
-  const { refusal } = all.find((totals) => totals.refusal !== undefined) ?? {};
-  return {
-    matched: sum('matched'),
-    changed: sum('changed'),
-    blocked: sum('blocked'),
-    stranded: sum('stranded'),
-    topics: [],
-    ...(refusal && { refusal }),
-    ...sumAnswered(all),
-    ...sumCascades(all),
-  };
+  const operations = (await listParts(redrive, signal)).map((part) =>
+    toOperation(part, isIncluded),
+  );
+  let counted = startSeries(undefined);
+  for await (const progress of previewSeries(operations, signal)) counted = progress;
+  return { operations, counted };
 }
 
 export function RedriveChildrenDialog({
@@ -90,22 +67,17 @@ export function RedriveChildrenDialog({
 }: DialogProps & { redrive: ChildRedrive }) {
   const [isIncluded, setIncluded] = useState(false);
   const lifetime = useLifetime();
-  const { result: previews, error } = useDryRun(
+  const { result: plan, error } = useDryRun(
     (signal) => previewRedrive(redrive, isIncluded, signal),
     String(isIncluded),
   );
-  const preview = previews && sumTotals(previews.map(({ counted }) => counted.totals));
+  const preview = plan?.counted.totals;
   const noun = redrive.withParent ? 'parent job' : 'child job';
   const submit = async () => {
-    const results: BulkTotals[] = [];
-    for (const { part, counted } of previews ?? []) {
-      if (lifetime.aborted) break;
-      let progress = startAfter(counted);
-      const operation = { ...toOperation(part, isIncluded), ...continueFrom(progress) };
-      for await (const step of runBulk(operation, lifetime)) progress = step;
-      results.push(progress.totals);
-    }
-    const totals = sumTotals(results);
+    const start = startSeries(plan?.counted);
+    let { totals } = start;
+    for await (const step of runSeries(plan?.operations ?? [], start, lifetime))
+      totals = step.totals;
     const text = [`Redrove ${plural(totals.changed, noun)}.`, ...describeSkips('Skipped', totals)];
     return withCascade(withAnswered(text.join(' '), totals), totals);
   };

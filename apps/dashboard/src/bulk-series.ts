@@ -1,6 +1,6 @@
-// Runs several bulk operations as one. A request with IDs covers one topic, but a selection can span several.
+// Runs several bulk operations as one. A request has a limited number of IDs, all of one topic.
 import type { BulkProgress } from '@rrmq/contract/internal';
-import { continueFrom, runBulk, startAfter } from '../bulk.ts';
+import { continueFrom, runBulk, startAfter } from './bulk.ts';
 
 type Operation = Pick<Parameters<typeof runBulk>[0], 'topic' | 'body' | 'ratePerSecond'>;
 
