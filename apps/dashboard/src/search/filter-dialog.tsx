@@ -244,6 +244,7 @@ function Selection({ action, query, parkedIn, selection, onlyReadable }: FilterC
   const { topic = parkedIn === undefined ? allTopics : undefined, since, until } = query;
   const fields = {
     ...Object.fromEntries(TEXT_FILTERS.map(([name, label]) => [label, query[name]])),
+    'Root cause': query.cause?.replaceAll('\n', ' or '),
     Topic: topic,
     'Dead-letter topic': parkedIn,
     Selected: selection && plural([...selection.values()].flat().length, 'job'),

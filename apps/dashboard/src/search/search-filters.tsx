@@ -17,6 +17,7 @@ export const TEXT_FILTERS = [
 ] as const;
 
 const STATES = [
+  'all',
   'ready',
   'leased',
   'delayed',
@@ -27,6 +28,8 @@ const STATES = [
   'dead',
   'completed',
 ];
+
+const CAUSE_ROWS_MAX = 4;
 
 interface Props {
   readonly query: Query;
@@ -81,9 +84,10 @@ export function SearchFilters({ query, onEdit }: Props) {
         onSubmit={onSubmit(submit)}
         onInput={() => onEdit(true)}
       >
-        {TEXT_FILTERS.filter(([name]) => name !== 'cause' || query.cause).map(([name, label]) =>
+        {TEXT_FILTERS.filter(([name]) => name !== 'cause').map(([name, label]) =>
           input(name, label, query[name], name === 'attribute' ? 'name=value' : undefined),
         )}
+        {query.cause && <CauseField cause={query.cause} />}
         <Select name="state" label="State" options={STATES} value={query.state} />
         <Select name="only" label="Type" options={['jobs', 'flows']} value={query.only} />
         {input('since', 'Since', formatTimeInput(query.since), TIME_EXAMPLES)}
@@ -92,6 +96,25 @@ export function SearchFilters({ query, onEdit }: Props) {
         <Problem error={error} />
       </form>
     </>
+  );
+}
+
+/** The filter has one cause on each line, which an `input` element would run together. */
+function CauseField({ cause }: { cause: string }) {
+  const { length } = cause.split('\n');
+  return (
+    <Field label="Root cause">
+      {length === 1 ? (
+        <input name="cause" defaultValue={cause} autocomplete="off" autocapitalize="off" />
+      ) : (
+        <textarea
+          name="cause"
+          defaultValue={cause}
+          rows={Math.min(length, CAUSE_ROWS_MAX)}
+          wrap="off"
+        />
+      )}
+    </Field>
   );
 }
 
@@ -111,7 +134,9 @@ function Select(props: {
       >
         <option value="">any</option>
         {props.options.map((each) => (
-          <option key={each}>{each}</option>
+          <option key={each} value={each}>
+            {each === 'all' ? 'any but completed' : each}
+          </option>
         ))}
       </select>
     </Field>
