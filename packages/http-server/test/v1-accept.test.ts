@@ -109,6 +109,24 @@ describe('the problem of a conflict', () => {
     expect(await countWaiting(t)).toBe(0);
   });
 
+  it('has a sibling filter that selects a failing step until its retry has succeeded', async () => {
+    await using t = await JobCalls.start();
+    const count = async () => (await t.get('count?state=all&waitsFor=rrmq:retry'))['count'];
+    const ship = { name: 'ship', kind: 'run' };
+    const first = await leaseNew(t);
+    await t.record(first, [{ ...ship, started: true }]);
+    const counts = [await count()];
+    await t.record(first, [{ ...ship, error: { message: 'Jam' }, retryInMs: RETRY_MS }], SUSPEND);
+    counts.push(await count());
+    await t.advance(RETRY_MS);
+    counts.push(await count());
+    const second = await t.lease();
+    await t.record(second, [{ ...ship, started: true }]);
+    counts.push(await count());
+    await t.record(second, [{ ...ship, result: 1 }]);
+    expect([...counts, await count()]).toEqual([0, 1, 1, 1, 0]);
+  });
+
   it('is the only one while its job blocks a key, and while it is leased', async () => {
     await using t = await JobCalls.start({ alerts: { maxUnattendedMs: null } });
     await suspend(t, MISSING, { key: 'a' });

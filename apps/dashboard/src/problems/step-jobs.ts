@@ -1,4 +1,5 @@
 // Counts the jobs whose steps fail or conflict with their handler. The statistics of a topic lack them, so this takes a scan.
+import { ANY_FAILING_STEP } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call } from '../api.ts';
 import { changes, isVisible, pauseBetweenPolls } from '../polling.ts';
@@ -12,14 +13,14 @@ interface StepJobs extends Count {
   readonly noun: string;
 }
 
-export const isAboutSteps = ({ action, jobs, endedAt }: Problem): boolean =>
-  endedAt === undefined && (action === 'accept' || jobs?.state === 'step-retrying');
+export const isAboutSteps = ({ jobs, endedAt }: Problem): boolean =>
+  endedAt === undefined && (jobs?.waitsFor !== undefined || jobs?.state === 'step-retrying');
 
 /** Keeps the number of such jobs in the topic of a problem up to date. Returns `undefined` while it is unknown. */
 export function useStepJobs(problem: Problem | undefined): StepJobs | undefined {
-  const { topic, state, waitsFor } = problem?.jobs ?? {};
+  const { topic, waitsFor } = problem?.jobs ?? {};
   const isConflict = problem?.action === 'accept';
-  const query = { topic, state, ...(isConflict && { waitsFor }) };
+  const query = { topic, state: 'all', waitsFor: isConflict ? waitsFor : ANY_FAILING_STEP };
   const subject = JSON.stringify(query);
   const [counted, setCounted] = useState<(Count & { subject: string }) | undefined>(undefined);
   const visible = useStore(isVisible);

@@ -98,7 +98,7 @@ withBrowser('Step conflicts and failing steps in a browser', () => {
     expect(await tab.accessibilityIssues()).toEqual([]);
     await tab.confirm('Accept for 30 jobs');
     await tab.sees('Accepted the change for 30 jobs.');
-    await using _worker = deploy(MARKUP);
+    await using _ = deploy(MARKUP);
     await until('the jobs have completed', async () => (await count('all')) === 0);
     expect([ran.length, await tab.page.locator('img').count(), tab.errors]).toEqual([60, 0, []]);
   });
@@ -126,7 +126,7 @@ withBrowser('Step conflicts and failing steps in a browser', () => {
     await tab.sees('2 affected jobs');
   });
 
-  it('counts the jobs of a failing step', async () => {
+  it('counts the jobs of a failing step, also while they run their retry', async () => {
     await using t = await start();
     await t.publish(25);
     await t.suspendAll({
@@ -137,5 +137,12 @@ withBrowser('Step conflicts and failing steps in a browser', () => {
     });
     await using tab = await t.open();
     await tab.sees('25 affected jobs');
+    await t.advance(HOUR_MS);
+    expect(await t.lease()).toHaveLength(25);
+    await t.advance(11_000);
+    await tab.page.reload();
+    await tab.sees('25 affected jobs');
+    await tab.follow('View affected jobs');
+    await tab.sees('Showing 25 jobs.');
   });
 });

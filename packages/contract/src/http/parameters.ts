@@ -354,7 +354,7 @@ export const v1Parameters = {
     name: 'waitsFor',
     schema: shortText(STEP_NAME_BYTES_MAX),
     summary:
-      'Select only jobs that wait for a step or a signal with exactly this name. With the state `all`, `rrmq:conflict` selects the unfinished jobs whose handler does not repeat their recorded steps.',
+      'Select only jobs that wait for a step or a signal with exactly this name. With the state `all`, `rrmq:conflict` selects the unfinished jobs whose handler does not repeat their recorded steps, and `rrmq:retry` those with a step that is being retried.',
   },
   exact: {
     in: 'query',

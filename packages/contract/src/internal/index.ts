@@ -194,6 +194,7 @@ export {
 } from '../text/json-source.ts';
 export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages/lease-token.ts';
 export {
+  ANY_FAILING_STEP,
   CAUSES_BYTES_MAX,
   BATCH_WAIT_MS_MAX,
   CONFLICT_STEP_PREFIX,

@@ -230,6 +230,9 @@ export const RANKS_PER_ORDER = 10_000;
 /** Starts the names of the steps in which a worker records that its handler does not match the job's other steps. */
 export const CONFLICT_STEP_PREFIX = 'rrmq:conflict:';
 
+/** The name by which a filter selects any step that has failed and is being retried. */
+export const ANY_FAILING_STEP = 'rrmq:retry';
+
 /** How long a job waits for a worker whose handler matches its steps before it becomes a dead letter. */
 export const CONFLICT_WAIT_HOURS = 24;
 

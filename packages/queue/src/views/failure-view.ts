@@ -84,6 +84,9 @@ export const CONFLICT_STEP_PREFIX = 'rrmq:conflict:';
 /** The name by which a filter selects the conflict step of a job, whatever its number is. */
 export const ANY_CONFLICT_STEP = 'rrmq:conflict';
 
+/** The same as in `@rrmq/contract`. */
+export const ANY_FAILING_STEP = 'rrmq:retry';
+
 /** The latest report that a worker's handler does not match the steps of a job. */
 export interface StepConflict extends FailedAttempt {
   /** Log time of the first such report that this node has seen. */

@@ -1,5 +1,5 @@
 // Finds the steps that a waiting message waits for. They are its own durable steps, or else its dependencies in a flow.
-import { ANY_CONFLICT_STEP } from '../../views/failure-view.ts';
+import { ANY_CONFLICT_STEP, ANY_FAILING_STEP } from '../../views/failure-view.ts';
 import type { FlowStep } from '../../views/job-view.ts';
 import type { PeekedMessage } from '../../views/queue-view.ts';
 import type { QueueState } from '../queue-state.ts';
@@ -60,17 +60,29 @@ export function findRetryingStep(state: QueueState, peeked: PeekedMessage): Flow
 }
 
 /** A job with a conflict is leased for much of the time, because each of its runs waits for the missing calls. */
-function waitsInConflict(flows: Flows, { state, ownFlow: flow }: PeekedMessage): boolean {
-  if (flow === undefined || state === 'dead' || state === 'completed') return false;
+function hasConflict(flows: Flows, flow: number): boolean {
   const topic = flows.step({ flow, position: 0 })?.topic ?? '';
   return findOpenConflict(flows, flow, topic) !== undefined;
+}
+
+/** Unlike `findRetryingStep`, this also finds a retry that is due or running. It reads the latest steps only. */
+function hasFailingStep(flows: Flows, flow: number): boolean {
+  const last = (flows.find(flow)?.size ?? 0) - 1;
+  for (let position = last; position > Math.max(last - LISTED_READS_MAX, 0); position--) {
+    const { kind, phase, error } = flows.step({ flow, position })?.durable ?? {};
+    const isUnfinished = phase === 'retrying' || phase === 'due' || phase === 'running';
+    if (kind === 'run' && isUnfinished && error !== undefined) return true;
+  }
+  return false;
 }
 
 /** Implements `ObstaclesView.waitsFor`. A durable job has an index of names, so its other steps are not read. */
 export function waitsFor(state: QueueState, peeked: PeekedMessage, name: string): boolean {
   const { flows } = state;
-  if (name === ANY_CONFLICT_STEP) return waitsInConflict(flows, peeked);
   const { ownFlow: flow = 0, waitingFor = 0 } = peeked;
+  const isLive = flow !== 0 && peeked.state !== 'dead' && peeked.state !== 'completed';
+  if (name === ANY_CONFLICT_STEP) return isLive && hasConflict(flows, flow);
+  if (name === ANY_FAILING_STEP) return isLive && hasFailingStep(flows, flow);
   const row = flow === 0 || waitingFor === 0 ? undefined : flows.find(flow);
   if (row?.job?.isSuspended !== true)
     return [...findOpenSteps(state, peeked)].some(([, step]) => step.name === name);
