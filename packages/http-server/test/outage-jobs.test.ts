@@ -171,6 +171,15 @@ describe.each([
     await expectOutage(t, { outage: 40 });
   });
 
+  it.each(['', ' '])('includes every streak of deaths with the blank reason %j', async (reason) => {
+    await using t = await start();
+    for (let round = 0; round < 3; round += 1) {
+      await run(t, 25);
+      await run(t, 30, 'outage', reason);
+    }
+    await expectOutage(t, { outage: 90 });
+  });
+
   it('includes the jobs that expired during it', async () => {
     await using t = await start();
     await run(t, 30, 'outage', REFUSED);

@@ -2,7 +2,6 @@
 // day, and an error alone those that died of it months ago. See `docs/internals/problems.md`.
 import { CAUSES_BYTES_MAX } from '@rrmq/contract/internal';
 import { FAILED_JOBS_MIN, QUIET_MS } from '@rrmq/queue/internal';
-import { summarizeCause } from '../reasons/reason-groups.ts';
 import type { DeathLog, DeathTally } from './death-log.ts';
 import type { Finding, Outage } from './finding.ts';
 
@@ -26,19 +25,6 @@ function countByCause(tallies: readonly DeathTally[]): Map<string | undefined, n
   const counts = new Map<string | undefined, number>();
   for (const { cause, count } of tallies) counts.set(cause, (counts.get(cause) ?? 0) + count);
   return counts;
-}
-
-/** Returns the most common error of some failures with its first time, if several have that error. */
-export function findLead(failures: readonly { at: number; reason: string }[]): Outage['leads'] {
-  const times = new Map<string, number[]>();
-  for (const { at, reason } of failures) {
-    const { pattern } = summarizeCause(reason || 'nack');
-    times.set(pattern, [...(times.get(pattern) ?? []), at]);
-  }
-  const common = [...times]
-    .filter(([, each]) => each.length >= FAILED_JOBS_MIN)
-    .toSorted(([, a], [, b]) => a.length - b.length);
-  return new Map(common.slice(-1).map(([cause, each]) => [cause, Math.min(...each)]));
 }
 
 /** Returns the tallies of one job name, or else all of them. */
