@@ -293,6 +293,14 @@ it('shows the errors of an outage only to a token that may read every topic with
   }
 });
 
+it('quotes an error that looks like an option in its command', async () => {
+  await using t = await JobCalls.start({ maxFailures: 1 });
+  await run(t, 30, 'outage', '-ERR max number of clients reached');
+  await recover(t);
+  const [problem] = await listEnded(t);
+  expect(problem?.command).toMatch(/ --cause '-ERR max number of clients reached'$/);
+});
+
 it('still tells errors apart after hours in which many kinds of jobs have died', async () => {
   await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
   await run(t, 30, 'first', TIMEOUT);

@@ -3,7 +3,7 @@ import { type Clocks, timeText } from '../json/message-text.ts';
 import type { Finding, Outage } from './finding.ts';
 import type { OutageJobs } from './outage-jobs.ts';
 import { type AdviceItem, listAdvice } from './problem-fields.ts';
-import { formatCount, shellWord } from './wording.ts';
+import { formatCount, shellValue } from './wording.ts';
 
 interface Offer {
   readonly filter: { readonly since: string; readonly until?: string; readonly cause?: string };
@@ -26,7 +26,7 @@ export function describeOffer(
   const options = [
     `--since ${since}`,
     ...(until === undefined ? [] : [`--until ${until}`]),
-    ...causes.map((cause) => `--cause ${shellWord(cause, 'cause')}`),
+    ...causes.map((cause) => `--cause ${shellValue(cause, 'cause')}`),
   ];
   const caveats: AdviceItem[] = [];
   if (jobs.causes === undefined)

@@ -2,11 +2,15 @@ import { RATE_LIMIT_MAX } from '@rrmq/contract';
 import { durationText } from '@rrmq/contract/internal';
 import type { Rate, TopicRate } from '@rrmq/queue/internal';
 
-/** Quotes a name for a POSIX shell. Returns a placeholder for a name that is unprintable or looks like an option. */
-export function shellWord(name: string, placeholder = 'topic'): string {
-  if (/^-|[\p{C}\p{Zl}\p{Zp}]/u.test(name)) return `<${placeholder}>`;
-  return /^[\w.:/@-]+$/.test(name) ? name : `'${name.replaceAll("'", String.raw`'\''`)}'`;
+/** Quotes the value of an option for a POSIX shell. Returns a placeholder for a value that is unprintable. */
+export function shellValue(text: string, placeholder: string): string {
+  if (/[\p{C}\p{Zl}\p{Zp}]/u.test(text)) return `<${placeholder}>`;
+  return /^[\w.:/@-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
+
+/** Works like `shellValue`, but also returns a placeholder for a name that looks like an option. */
+export const shellWord = (name: string, placeholder = 'topic'): string =>
+  name.startsWith('-') ? `<${placeholder}>` : shellValue(name, placeholder);
 
 export const formatNumber = (count: number): string =>
   String(count).replaceAll(/\B(?=(?:\d{3})+$)/g, ',');
