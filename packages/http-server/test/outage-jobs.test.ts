@@ -301,6 +301,17 @@ it('quotes an error that looks like an option in its command', async () => {
   expect(problem?.command).toMatch(/ --cause '-ERR max number of clients reached'$/);
 });
 
+it('does not end an outage that continues through a change of leader', async () => {
+  await using t = await JobCalls.start({ maxFailures: 1 });
+  await run(t, 30, 'outage', REFUSED);
+  await pass(t, MINUTE_MS);
+  await run(t, 30, 'outage', REFUSED);
+  t.node.group.overrides = { term: term(4) };
+  const { problems, ended } = await list(t);
+  expect(problems.map(({ kind }) => kind)).toEqual(['jobs-failing', 'jobs-dying']);
+  expect(ended?.problems).toEqual([]);
+});
+
 it('still tells errors apart after hours in which many kinds of jobs have died', async () => {
   await using t = await JobCalls.start({ maxFailures: 1, alerts: { maxFailedShare: null } });
   await run(t, 30, 'first', TIMEOUT);

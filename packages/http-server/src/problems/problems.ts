@@ -302,6 +302,7 @@ export class Problems {
   #record(findings: readonly Finding[], now: number, isNewTerm: boolean): void {
     const found = new Map<string, Problem>();
     const listed = new Set<string | undefined>(this.#listed.map(({ id }) => id));
+    const listedOutages = new Set(this.#listed.filter(({ outage }) => outage).map(toProblemKey));
     const graceEnds = findSharedGraceEnds(this.#found.values());
     for (const finding of findings) {
       const key = toProblemKey(finding);
@@ -312,8 +313,9 @@ export class Problems {
       const earliest = Math.min(known?.since ?? now, finding.since ?? now);
       const since = Math.max(earliest, finding.healthyAt ?? 0);
       // A pause or a full topic that a new leader inherits may be days old, so it gets no second grace period.
-      const isInherited =
-        isNewTerm && finding.since === undefined && finding.fields.topic !== undefined;
+      // Neither does an outage that this node has listed, because it would otherwise count as ended.
+      const isUndated = finding.since === undefined && finding.fields.topic !== undefined;
+      const isInherited = isNewTerm && (isUndated || listedOutages.has(key));
       // A longer period is the user's statement that the state is normal, so it always applies.
       const skipsGrace = (isInherited || known?.graceMs === 0) && finding.graceMs <= DEPLOY_MS;
       const ownGraceMs = skipsGrace ? 0 : finding.graceMs;
