@@ -6,6 +6,7 @@ import {
   listRedrives,
   mergeFilters,
 } from '../src/problems/problem-groups.ts';
+import { mergeAdvice } from '../src/problems/problem-text.ts';
 
 const at = (hour: number): string => new Date(Date.UTC(2027, 0, 3, hour)).toISOString();
 
@@ -122,6 +123,17 @@ it('offers one redrive for overlapping periods', () => {
 it('offers a redrive only for the problems that advise one', () => {
   const problems = [create('x', [1, 2]), create('z', [1, 3], { action: 'run-now' })];
   expect(listRedrives(problems)).toEqual([problems[0]?.jobs]);
+});
+
+it('does not say that a redrive leaves out errors that another problem of its entry adds', () => {
+  const note = { code: 'other-errors', text: 'The redrive leaves out 4 jobs.' } as const;
+  const jobs = { topic: 'a', state: 'dead', since: at(1) } as const;
+  const narrow = create('x', [1], { adviceItems: [note], jobs: { ...jobs, cause: 'Refused' } });
+  const mergeWith = (filter: object) =>
+    mergeAdvice([narrow, create('y', [1], { adviceItems: [], jobs: { ...jobs, ...filter } })]);
+  expect(mergeWith({ cause: 'Refused' })).toEqual([note]);
+  expect(mergeWith({ cause: 'Declined\nRefused' })).toEqual([]);
+  expect(mergeWith({})).toEqual([]);
 });
 
 it('converts the times of a sentence, but not those in quoted names', () => {

@@ -20,14 +20,23 @@ export function formatLimit({ threshold }: Problem): string | undefined {
 const dependsOnStart = ({ code }: AdviceItem): boolean =>
   code === 'outage-start' || code === 'missed-start' || code === 'other-errors';
 
+/** Returns the advice of a problem. Its count of jobs that are left out is wrong if the entry redrives more errors. */
+function listAdvice({ adviceItems, jobs }: Problem, problems: readonly Problem[]): AdviceItem[] {
+  const own = jobs?.cause?.split('\n');
+  const addsErrors = ({ action, jobs: other }: Problem): boolean =>
+    action === 'redrive' && !other?.cause?.split('\n').every((cause) => own?.includes(cause));
+  const isWidened = own !== undefined && problems.some(addsErrors);
+  return adviceItems.filter(({ code }) => !isWidened || code !== 'other-errors');
+}
+
 /** Returns each item of advice once. Of those that depend on the start of a redrive, the earliest is kept. */
 export function mergeAdvice(problems: readonly Problem[]): AdviceItem[] {
   const startOf = ({ jobs }: Problem): string => jobs?.since ?? '';
   const byStart = problems
     .toSorted((a, b) => startOf(a).localeCompare(startOf(b)))
-    .flatMap(({ adviceItems }) => adviceItems);
+    .flatMap((each) => listAdvice(each, problems));
   const items = problems
-    .flatMap(({ adviceItems }) => adviceItems)
+    .flatMap((each) => listAdvice(each, problems))
     .map(
       (item) => (dependsOnStart(item) && byStart.find(({ code }) => code === item.code)) || item,
     );
