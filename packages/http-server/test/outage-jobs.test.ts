@@ -171,6 +171,15 @@ describe.each([
     await expectOutage(t, { outage: 40 });
   });
 
+  it.each(['', ' '])('includes every streak of deaths with the blank reason %j', async (reason) => {
+    await using t = await start();
+    for (let round = 0; round < 3; round += 1) {
+      await run(t, 25);
+      await run(t, 30, 'outage', reason);
+    }
+    await expectOutage(t, { outage: 90 });
+  });
+
   it('includes the jobs that expired during it', async () => {
     await using t = await start();
     await run(t, 30, 'outage', REFUSED);
@@ -282,6 +291,25 @@ it('shows the errors of an outage only to a token that may read every topic with
     for (const scope of ['read:orders', 'publish:orders'])
       expect(await readAs(scope)).not.toContain('ECONNREFUSED');
   }
+});
+
+it('quotes an error that looks like an option in its command', async () => {
+  await using t = await JobCalls.start({ maxFailures: 1 });
+  await run(t, 30, 'outage', '-ERR max number of clients reached');
+  await recover(t);
+  const [problem] = await listEnded(t);
+  expect(problem?.command).toMatch(/ --cause '-ERR max number of clients reached'$/);
+});
+
+it('does not end an outage that continues through a change of leader', async () => {
+  await using t = await JobCalls.start({ maxFailures: 1 });
+  await run(t, 30, 'outage', REFUSED);
+  await pass(t, MINUTE_MS);
+  await run(t, 30, 'outage', REFUSED);
+  t.node.group.overrides = { term: term(4) };
+  const { problems, ended } = await list(t);
+  expect(problems.map(({ kind }) => kind)).toEqual(['jobs-failing', 'jobs-dying']);
+  expect(ended?.problems).toEqual([]);
 });
 
 it('still tells errors apart after hours in which many kinds of jobs have died', async () => {
