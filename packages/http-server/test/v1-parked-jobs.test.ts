@@ -118,6 +118,19 @@ describe('a bulk operation', () => {
     expect(await search(t, 'state=ready')).toEqual(['1-1', '2-1']);
   });
 
+  it('with includeParked set to false rejects the jobs that a search finds as ready', async () => {
+    await using t = await startWithParkedJobs();
+    const reject = { action: 'reject', state: 'all', includeParked: false, filter: { key: 'k' } };
+    const head = await bearerOf(t.node, 'manage:*', 'read:failed', 'read:orders');
+    expect(await search(t, 'key=k&includeParked=true', head)).toEqual([ORDER, '2-1']);
+    expect(await runBulk(t, 'bulk?dryRun=true', reject, head)).toBe(0);
+    expect(await runBulk(t, 'bulk?dryRun=true', { ...reject, onlyReadable: true }, head)).toBe(1);
+
+    await t.ok('PATCH', 'topics/mails', { deadLetterTo: null });
+    expect(await runBulk(t, 'bulk', reject)).toBe(1);
+    expect(await search(t, 'key=k&state=ready')).toEqual(['1-1']);
+  });
+
   it('with onlyReadable selects what a search with the same token finds', async () => {
     await using t = await startWithParkedJobs();
     const head = await bearerOf(t.node, 'manage:*', 'read:orders');

@@ -55,9 +55,8 @@ function listOtherChanges(query: Query, jobs: readonly Result[]): Offer[] {
     (state === 'delayed' && states.size > 0)
   )
     offers.push(['Run matching now', { action: 'run-now', query: due }]);
-  // A parked job is listed as dead, but a reject would select it as a ready job of its dead-letter topic.
-  const hasParked = jobs.some(({ parkedIn }) => parkedIn !== undefined);
-  const scope = hasParked ? ({ includeParked: false } as const) : {};
+  // Unless the search asks for ready jobs, it lists parked jobs as dead. They may not be among the results so far.
+  const scope = state === 'all' ? ({ includeParked: false } as const) : {};
   if ([...states].some((each) => each !== 'dead' && each !== 'completed'))
     offers.push(['Reject matching', { action: 'reject', query, ...scope }]);
   return offers;

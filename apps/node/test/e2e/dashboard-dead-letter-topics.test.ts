@@ -119,6 +119,19 @@ withBrowser('Dead-letter topics in a browser', () => {
     expect(tab.errors).toEqual([]);
   });
 
+  it('rejects none of their jobs from a search that has not listed them yet', async () => {
+    await client.topics.create('visits');
+    await client.topic('visits').publishMany(Array.from({ length: 60 }, () => ({ body: 'ivy' })));
+    await create('calls.failed', 'calls');
+    await park('calls', 3, 'ivy');
+    await using tab = await open('search?search=ivy');
+    await tab.sees('There may be more.');
+    await tab.press('Reject matching');
+    await tab.confirm('Reject 60 jobs');
+    await tab.sees('Rejected 60 jobs in 1 topic.');
+    expect(await listReady('calls.failed')).toHaveLength(3);
+  });
+
   it("points to them from the original topic's list, whose redrive covers only its own rows", async () => {
     await create('mails.failed', 'mails');
     await park('mails', 5, 'cy');
