@@ -87,6 +87,18 @@ describe('a search with includeParked', () => {
     });
   });
 
+  it.each([
+    ['reason=declined&key=k', [ORDER, MAIL]],
+    ['reason=declined&key=k&topic=failed', [ORDER, MAIL]],
+    ['reason=offline', []],
+    ['reason=offline&state=ready', ['1-1']],
+  ])('matches %s with the failure that parked a job, as a redrive does', async (query, found) => {
+    await using t = await startWithParkedJobs();
+    await t.settle('nack', await t.lease('failed'), { reason: 'offline', delayMs: 0 }, 'failed');
+    expect(await search(t, `${query}&includeParked=true`)).toEqual(found);
+    expect(await t.get(`count?${query}&includeParked=true`)).toMatchObject({ count: found.length });
+  });
+
   it('leaves out the jobs that no redrive would select', async () => {
     await using t = await startWithParkedJobs();
     await t.lease('failed');

@@ -25,11 +25,17 @@ interface Results {
   error?: unknown;
 }
 
-/** Shows a job that is parked in a dead-letter topic as a dead letter of the topic that it failed in. */
+/** Shows a parked job as a dead letter of the topic that it failed in, without its attempts in the dead-letter topic. */
 const toResult = (message: PeekedBody): Result =>
   message.parkedFrom === undefined
     ? message
-    : { ...message, topic: message.parkedFrom, state: 'dead', parkedIn: message.topic };
+    : {
+        ...message,
+        topic: message.parkedFrom,
+        state: 'dead',
+        history: [],
+        parkedIn: message.topic,
+      };
 
 /** Searches all topics and returns the results as they arrive. The search pauses after each batch of results. */
 export function useResults(query: Query) {

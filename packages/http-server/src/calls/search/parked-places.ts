@@ -3,7 +3,13 @@ import type { TopicView } from '@rrmq/queue';
 import type { FoundJob } from '@rrmq/queue/internal';
 import type { Call } from '../../request/call.ts';
 import type { Input } from '../../request/handler-types.ts';
-import { findReadableHolders, parkedFrom } from '../../selecting/parked-jobs.ts';
+import { type Filter, passes } from '../../selecting/filters.ts';
+import {
+  asParked,
+  findReadableHolders,
+  matchParked,
+  parkedFrom,
+} from '../../selecting/parked-jobs.ts';
 import { type Scan, topicsFrom } from '../../selecting/scanning.ts';
 
 type Query = Pick<
@@ -57,8 +63,19 @@ export function findParkedSource(
   query: Query,
   { peeked, topicNumber }: FoundJob,
 ): string | undefined {
-  const name = countsParkedAsDead(query) ? parkedFrom(peeked, topicNumber) : undefined;
-  const source = name === undefined ? undefined : call.node.queue.topic(name);
-  const holders = source === undefined ? [] : findReadableHolders(call, source);
-  return holders.some(({ number }) => number === topicNumber) ? name : undefined;
+  const isDead = countsParkedAsDead(query) && matchParked(call, true)(peeked, topicNumber);
+  return isDead ? parkedFrom(peeked, topicNumber) : undefined;
+}
+
+/** Makes a filter test a job that counts as a dead letter by the failure that parked it, as a redrive does. */
+export function withParkedFailures(call: Call, query: Query, filter: Filter): Filter {
+  if (!countsParkedAsDead(query) || filter.tests.length === 0) return filter;
+  const isParked = matchParked(call, true);
+  return {
+    bounds: filter.bounds,
+    tests: [
+      (peeked, number) =>
+        passes(filter, isParked(peeked, number) ? asParked(peeked) : peeked, number),
+    ],
+  };
 }
