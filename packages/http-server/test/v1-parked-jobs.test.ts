@@ -87,6 +87,18 @@ describe('a search with includeParked', () => {
     });
   });
 
+  it.each([
+    ['reason=declined&key=k', [ORDER, MAIL]],
+    ['reason=declined&key=k&topic=failed', [ORDER, MAIL]],
+    ['reason=offline', []],
+    ['reason=offline&state=ready', ['1-1']],
+  ])('matches %s with the failure that parked a job, as a redrive does', async (query, found) => {
+    await using t = await startWithParkedJobs();
+    await t.settle('nack', await t.lease('failed'), { reason: 'offline', delayMs: 0 }, 'failed');
+    expect(await search(t, `${query}&includeParked=true`)).toEqual(found);
+    expect(await t.get(`count?${query}&includeParked=true`)).toMatchObject({ count: found.length });
+  });
+
   it('leaves out the jobs that no redrive would select', async () => {
     await using t = await startWithParkedJobs();
     await t.lease('failed');
@@ -116,6 +128,19 @@ describe('a bulk operation', () => {
     expect(await runBulk(t, 'bulk?dryRun=true', reject)).toBe(4);
     expect(await runBulk(t, 'bulk', { ...reject, includeParked: false })).toBe(2);
     expect(await search(t, 'state=ready')).toEqual(['1-1', '2-1']);
+  });
+
+  it('with includeParked set to false rejects the jobs that a search finds as ready', async () => {
+    await using t = await startWithParkedJobs();
+    const reject = { action: 'reject', state: 'all', includeParked: false, filter: { key: 'k' } };
+    const head = await bearerOf(t.node, 'manage:*', 'read:failed', 'read:orders');
+    expect(await search(t, 'key=k&includeParked=true', head)).toEqual([ORDER, '2-1']);
+    expect(await runBulk(t, 'bulk?dryRun=true', reject, head)).toBe(0);
+    expect(await runBulk(t, 'bulk?dryRun=true', { ...reject, onlyReadable: true }, head)).toBe(1);
+
+    await t.ok('PATCH', 'topics/mails', { deadLetterTo: null });
+    expect(await runBulk(t, 'bulk', reject)).toBe(1);
+    expect(await search(t, 'key=k&state=ready')).toEqual(['1-1']);
   });
 
   it('with onlyReadable selects what a search with the same token finds', async () => {
