@@ -8,12 +8,13 @@ import { flag, namesOf, type OptionsOf } from '../flags.ts';
 import { orderRound } from '../load/measurement.ts';
 import { loadConnect } from '../load/queue-client.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
+import { CHUNK_PAIRS } from './chunk-pairs.ts';
 import type { Pair, Setting } from './pair.ts';
 import { PROGRAM_PAIRS } from './program-pairs.ts';
 import { SDK_PAIRS } from './sdk-pairs.ts';
 import { SLOT_PAIRS } from './slot-pairs.ts';
 
-const PAIRS = { ...SDK_PAIRS, ...SLOT_PAIRS, ...PROGRAM_PAIRS };
+const PAIRS = { ...SDK_PAIRS, ...SLOT_PAIRS, ...CHUNK_PAIRS, ...PROGRAM_PAIRS };
 const SIZES = ['small', 'large'] as const;
 
 export const FEATURES_FLAGS = {
@@ -58,10 +59,10 @@ async function measurePair(run: Run, name: keyof typeof PAIRS, options: Options)
       feature: name,
       size: `${formatCell(size)} ${pair.unit}`,
       cost: pair.metric,
-      ms: median(costs.of('feature')),
+      amount: median(costs.of('feature')),
       against: pair.against,
-      'its ms': median(baselines),
-      ratio: median(costs.of('feature').map((ms, round) => ms / (baselines[round] ?? NaN))),
+      'its amount': median(baselines),
+      ratio: median(costs.of('feature').map((cost, round) => cost / (baselines[round] ?? NaN))),
       target: pair.target,
     });
   }

@@ -5,13 +5,15 @@ import { messagesOf } from '../load/messages.ts';
 import { readFamilyUsage } from '../machine/usage.ts';
 import { poll, stopwatch } from '../waiting.ts';
 
-/** What a piece of work cost, in milliseconds. */
+/** What a piece of work cost. Times are in milliseconds. */
 export interface Cost {
   readonly time: number;
   /** The CPU time of this process and of the programs that it ran. */
   readonly 'client CPU'?: number;
   /** The CPU time of the client and its server. */
   readonly 'total CPU'?: number;
+  /** The number of requests for the results of children. */
+  readonly 'result requests'?: number;
 }
 
 /** The servers and the build that one measurement uses. */

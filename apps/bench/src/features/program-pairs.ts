@@ -33,6 +33,22 @@ const runCli = (setting: Setting, ...args: string[]): Promise<void> =>
 const runScript = (setting: Setting, code: string): Promise<void> =>
   runProgram(setting, process.execPath, ['--input-type=module', '--eval', code]);
 
+/** Runs a Python program, whose first arguments are the URL and the topic, and returns its output. */
+export async function runPython(
+  setting: Setting,
+  file: string,
+  ...args: readonly (string | number)[]
+): Promise<string> {
+  const path = join(PACKAGE_DIRECTORY, 'python', file);
+  await runProgram(setting, setting.python, [
+    path,
+    setting.url,
+    setting.topic,
+    ...args.map(String),
+  ]);
+  return readFile(setting.outputFile, 'utf8');
+}
+
 const embeddedUrlOf = ({ checkout }: Setting): URL =>
   pathToFileURL(join(checkout, 'apps/node/dist/embedded.js'));
 
@@ -104,9 +120,7 @@ const pythonWorkers =
   (phase: 'start' | 'stop'): Side =>
   async (setting, size) => {
     await fillTopic(setting, 0);
-    const args = [join(PACKAGE_DIRECTORY, 'python/stop.py'), setting.url, setting.topic, `${size}`];
-    await runProgram(setting, setting.python, args);
-    const output = await readFile(setting.outputFile, 'utf8');
+    const output = await runPython(setting, 'stop.py', size);
     return { time: (JSON.parse(output) as Record<typeof phase, number>)[phase] };
   };
 

@@ -58,6 +58,8 @@ export function parseRootReply<Name extends RootCall>(
 export interface V1Success<Name extends V1EndpointName> {
   readonly status: number;
   readonly body: V1ReplyOf<Name>;
+  /** The JSON text of `body`. */
+  readonly text: string;
   /** URL of the responding node. */
   readonly url: string;
 }
@@ -72,8 +74,8 @@ export function parseV1Reply<Name extends V1EndpointName>(
   if (parse === undefined) return v1Failure(reply);
   const body = parse(parseJson(reply.body, parseText));
   if (body === undefined) return failed(unexpected(reply, 'unknown'));
-  const { status, url } = reply;
-  return { kind: 'success', value: { status, body: body as V1ReplyOf<Name>, url } };
+  const { status, url, body: text } = reply;
+  return { kind: 'success', value: { status, body: body as V1ReplyOf<Name>, text, url } };
 }
 
 /** Converts a `/v1` error response to a failure, including any leader hint. */

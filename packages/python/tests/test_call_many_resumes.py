@@ -1,0 +1,132 @@
+"""What a worker keeps of the results of `call_many` between the runs of a job."""
+
+import re
+from dataclasses import replace
+from typing import Any
+
+import pytest
+from cluster import TIMEOUT, Cluster, until
+
+import rrmq
+from rrmq._steps.child_pages import ChildPages
+from rrmq._steps.journal import Step
+from rrmq._transport.transport import Transport
+
+
+@pytest.fixture
+def downloads(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """Lists the step of each page of children that is requested."""
+    names: list[str] = []
+    request = Transport.request
+
+    def track(self: Transport, path: str, *args: Any, **options: Any) -> Any:
+        names.extend(re.findall(r"/children\?step=(\w+)", path))
+        return request(self, path, *args, **options)
+
+    monkeypatch.setattr(Transport, "request", track)
+    return names
+
+
+def resume(cluster: Cluster, topic: rrmq.Topic, id: str, signal: str) -> None:
+    def is_waiting() -> bool:
+        message = cluster.message(topic.name, id)
+        return message["state"] == "waiting" and signal in [each["name"] for each in message["waitsFor"]]
+
+    until(is_waiting)
+    topic.signal(id, signal)
+
+
+def test_each_page_is_downloaded_once_and_no_run_sees_the_changes_of_another(
+    cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic, downloads: list[str]
+) -> None:
+    widths, seen = {"wide": 6, "a": 1, "b": 1}, []
+
+    def handle(job: rrmq.Job) -> None:
+        for name, width in widths.items():
+            results = job.call_many(name, target, range(width))
+            if name == "wide":
+                seen.append((len(results), [*results[-1]["ids"]]))
+            results.pop()["ids"].append(-1)
+            job.wait_for_signal(f"after-{name}")
+
+    def answer(job: rrmq.Job) -> object:
+        # Five such results fill a page.
+        return {"ids": [job.body], "text": "x" * 900_000}
+
+    with topic.start(handle, idle=0), target.start(answer):
+        id = topic.publish(None).id
+        for name in widths:
+            resume(cluster, topic, id, f"after-{name}")
+        topic.wait_for(id, timeout=TIMEOUT)
+    assert downloads == ["wide", "wide", "a", "b"]
+    assert len(seen) >= 4 and all(each == (6, [5]) for each in seen)
+
+
+def test_collected_failures_are_not_downloaded_on_each_resume(
+    cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic, downloads: list[str]
+) -> None:
+    def handle(job: rrmq.Job) -> object:
+        outcomes = job.call_many("rows", target, [1, 0], return_exceptions=True)
+        for name in "abcd":
+            job.wait_for_signal(name)
+        return [type(each).__name__ for each in outcomes]
+
+    with topic.start(handle, idle=0), target.start(lambda job: 1 / job.body):
+        id = topic.publish(None).id
+        for name in "abcd":
+            resume(cluster, topic, id, name)
+        assert topic.wait_for(id, timeout=TIMEOUT) == ["float", "JobFailed"]
+    # Recording that the failure is caught changes the step once.
+    assert len(downloads) <= 2
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"), [({"fromStep": "rows"}, ["new", "new"]), ({}, ["old", "new"])]
+)
+def test_a_redrive_gets_the_new_results(
+    cluster: Cluster, target: rrmq.Topic, client: rrmq.Client, options: Any, expected: list[str]
+) -> None:
+    topic, version = client.topic(cluster.create_topic(maxFailures=1)), "old"
+
+    def answer(job: rrmq.Job) -> str:
+        if job.body == 2 and version == "old" and not options:
+            raise rrmq.Reject("The row is bad.")
+        return version
+
+    def handle(job: rrmq.Job) -> object:
+        outcomes = job.call_many("rows", target, [1, 2], return_exceptions=True)
+        if isinstance(outcomes[1], rrmq.JobFailed):
+            raise outcomes[1]
+        if version == "old":
+            raise rrmq.Reject("The results are outdated.")
+        return outcomes
+
+    with topic.start(handle, idle=0), target.start(answer):
+        id = topic.publish(None).id
+        cluster.wait_for_state(topic.name, id, "dead")
+        version = "new"
+        cluster.api("POST", f"topics/{topic.name}/dead/redrive", ids=[id], **options)
+        assert topic.wait_for(id, timeout=TIMEOUT) == expected
+
+
+STEP = Step("rows", "calls", "completed", 1, b"null", {})
+
+
+@pytest.mark.parametrize(
+    ("added", "kept"),
+    [("a0 a1 a2 a3 a4", "a0 a1 a2"), ("a0 b0 a1 c0", "a0 a1 c0"), ("a0 b0 b0 b0 b1", "a0 b0 b1")],
+    ids=["one job keeps its first pages", "the oldest job is evicted", "a replaced page counts once"],
+)
+def test_the_cache_is_bounded(monkeypatch: pytest.MonkeyPatch, added: str, kept: str) -> None:
+    monkeypatch.setattr("rrmq._steps.child_pages.CACHED_BYTES_MAX", 35_000)
+    cache = ChildPages()
+    for each in added.split():
+        cache.keep(each[0], STEP, int(each[1]), b"x" * 10_000)
+    assert {each for each in added.split() if cache.find(each[0], STEP, int(each[1]))} == set(kept.split())
+
+
+def test_a_changed_or_failed_step_has_no_cached_page() -> None:
+    cache, failed = ChildPages(), replace(STEP, name="failed", phase="failed")
+    for step in (STEP, failed):
+        cache.keep("a", step, 0, b"page")
+    assert [cache.find("a", step, 0) for step in (STEP, replace(STEP), failed)] == [b"page", None, None]
