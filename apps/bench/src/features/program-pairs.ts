@@ -8,7 +8,7 @@ import { pathToFileURL } from 'node:url';
 import { NODE_ENV } from '../cluster/cluster.ts';
 import { PACKAGE_DIRECTORY } from '../run.ts';
 import { WAIT_MS_MAX } from '../waiting.ts';
-import { checkCount, fillTopic, measureCost, type Pair, type Setting, type Side } from './pair.ts';
+import { checkCount, type Cost, fillTopic, measureCost, type Pair, type Setting, type Side } from './pair.ts';
 
 /** Runs a program in the measured checkout. Its output goes to a file, so that reading it is not part of its cost. */
 async function runProgram(
@@ -124,6 +124,26 @@ const pythonWorkers =
     return { time: (JSON.parse(output) as Record<typeof phase, number>)[phase] };
   };
 
+/** The Python program measures its own CPU time, for the same reason. */
+const publishInPython =
+  (method: string): Side =>
+  async (setting, size) => {
+    await fillTopic(setting, 0);
+    const output = await runPython(setting, 'publishing.py', method, size);
+    checkCount('jobs', (await setting.client.topics.get(setting.topic)).stats.ready, size);
+    return JSON.parse(output) as Cost;
+  };
+
+const callMany = (method: string): Pair => ({
+  sizes: [5000, 50_000],
+  unit: 'children',
+  metric: 'client CPU',
+  target: 1.2,
+  feature: publishInPython(method),
+  baseline: publishInPython('enqueue-many'),
+  against: 'enqueue_many',
+});
+
 export const PROGRAM_PAIRS = {
   'embedded-tests': {
     sizes: [30, 150],
@@ -161,4 +181,7 @@ export const PROGRAM_PAIRS = {
     baseline: pythonWorkers('start'),
     against: 'a start with one job',
   },
+  'call-many-tasks': callMany('call-tasks'),
+  'call-many-django': callMany('call-django-tasks'),
+  'call-many-topic': callMany('call-topic'),
 } satisfies Record<string, Pair>;

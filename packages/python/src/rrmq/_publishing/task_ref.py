@@ -34,6 +34,10 @@ class ChildTask:
     def _has_parameter(self, name: str) -> bool:
         raise NotImplementedError
 
+    def _has_computed_options(self) -> bool:
+        """Returns whether the options of a call can depend on its arguments."""
+        raise NotImplementedError
+
     def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
         """Checks the arguments, and returns the message that `enqueue` would publish."""
         raise NotImplementedError

@@ -4,7 +4,8 @@ The JavaScript SDK must compute the same digests.
 """
 
 import json
-from base64 import b64encode
+import re
+from binascii import b2a_base64
 from collections import defaultdict, deque
 from collections.abc import Mapping, Set
 from decimal import Decimal
@@ -67,9 +68,29 @@ def _to_canonical(value: object, source: object = None) -> str:
     return "null" if value is None else "true" if value else "false"
 
 
+def _digest_bytes(data: bytes) -> str:
+    return b2a_base64(sha256(data).digest())[:CHILD_DIGEST_CHARS].decode()
+
+
 def _digest(text: str) -> str:
     # The backslash form of a lone surrogate is also its JSON escape.
-    return b64encode(sha256(text.encode(errors="backslashreplace")).digest())[:CHILD_DIGEST_CHARS].decode()
+    return _digest_bytes(text.encode(errors="backslashreplace"))
+
+
+_encode_sorted = json.JSONEncoder(
+    separators=(",", ":"), ensure_ascii=False, check_circular=False, sort_keys=True
+).encode
+# Finds a float that JavaScript may format differently, or a character that UTF-16 may sort differently.
+_find_irregular = re.compile(rb"\.0(?![^,\]}])|e[+-]\d+(?![^,\]}])|\xf0|\xf1|\xf2|\xf3|\xf4").search
+
+
+def digest_plain(value: object, data: bytes, *, is_task: bool = False) -> str:
+    """Works like `digest_message` for a body, or the arguments of a task, that `encode_plain` has encoded."""
+    if _find_irregular(data):
+        data = _to_canonical(_parse(data.decode())).encode()
+    elif b"{" in data:
+        data = _encode_sorted(value).encode()
+    return _digest_bytes(b'{"args":%b,"kwargs":{}}' % data if is_task else data)
 
 
 def digest_message(message: bytes, source: object, *, is_task: bool = False) -> str:
@@ -91,7 +112,7 @@ def _to_label(options: Mapping[str, Any]) -> str:
 
 def distinguish(digests: list[str], options: list[Mapping[str, Any]]) -> list[str]:
     """Returns digests that differ for equal bodies whose own options tell the children apart."""
-    if len(set(digests)) == len(digests):
+    if not any(options) or len(set(digests)) == len(digests):
         return digests
     labels = list(map(_to_label, options))
     seen: dict[str, set[str]] = defaultdict(set)

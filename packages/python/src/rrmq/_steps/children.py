@@ -8,54 +8,57 @@ from typing import Any, NamedTuple
 from .._common.call_shapes import NO_BODY, refuse_extra
 from .._common.contract import BODY_BYTES_MAX, CHILDREN_MAX
 from .._common.json import Json
-from .._common.tracing import TRACE_ATTRIBUTES, add_trace_context, remove_trace_context
+from .._common.tracing import TRACE_ATTRIBUTES, remove_trace_context
 from .._errors import Reject, RrmqError
 from .._messages.codec import CHILD_FIELDS, ChildOptions, Message, TopicCodec, check_many, to_request
 from .._messages.result_reader import Substitute, list_task_functions, read_result
 from .._messages.validation import check_message, check_size
 from .._publishing.producer import TopicRef, to_codec
-from .._publishing.task_ref import to_child_task, zip_arguments
-from .child_digests import ChildDigests, digest_message, distinguish
+from .._publishing.task_ref import ChildTask, to_child_task, zip_arguments
+from .child_digests import ChildDigests, digest_message, digest_plain, distinguish
+from .child_templates import encode_plain
 
 # A request must also have room for the lease token and the names of the step and the topic.
 MESSAGE_BYTES_MAX = BODY_BYTES_MAX - 2048
 # Encodes an identity like a body without a schema.
 _IDENTITY_CODEC = TopicCodec("identity")
-
-
-class TaskCall(Message[Any]):
-    """The message that calls a task, with the arguments for the option `identity`."""
-
-    def __init__(self, message: Message[Any], args: tuple[object, ...]) -> None:
-        self.body, self.options, self.args = message.body, message.options, args
+_NO_OPTIONS: Mapping[str, Any] = {}
 
 
 class Matching:
     """Collects the digests by which a resumed `job.call_many` finds the child of each body."""
 
-    def __init__(self, identity: Callable[..., object] | None, is_from_set: bool) -> None:
+    def __init__(self, identity: Callable[..., object] | None, *, is_from_set: bool, is_task: bool) -> None:
         self.identity = identity
         self.is_from_set = is_from_set
+        self._is_task = is_task
         self._digests: list[str] = []
         self._options: list[Mapping[str, Any]] = []
         # The encoded message for the digest of each identity.
         self._identified: dict[str, bytes] = {}
 
-    def add(self, given: object, message: bytes) -> None:
-        body, options = (given.body, given.options) if isinstance(given, Message) else (given, {})
-        is_task = isinstance(given, TaskCall)
+    def add(self, given: Any, message: bytes, plain: bytes | None) -> None:
+        """Takes a body or the arguments of a task. `plain` is their JSON if it is stored unconverted."""
+        is_task = self._is_task
         # The options of a task follow from its arguments.
-        self._options.append({} if is_task else options)
+        body, options = (given.body, given.options) if isinstance(given, Message) else (given, _NO_OPTIONS)
+        self._options.append(options)
         if self.identity is None:
-            source = {"args": given.args} if isinstance(given, TaskCall) else body
-            self._digests.append(digest_message(message, source, is_task=is_task))
+            if plain is None:
+                digest = digest_message(message, {"args": body} if is_task else body, is_task=is_task)
+            else:
+                digest = digest_plain(body, plain, is_task=is_task)
+            self._digests.append(digest)
             return
-        value = self.identity(*given.args) if isinstance(given, TaskCall) else self.identity(body)
+        value = self.identity(*body) if is_task else self.identity(body)
         if value is None:
             raise TypeError(
                 f"identity returned None for child {len(self._digests)}. Return a value such as an ID."
             )
-        digest = digest_message(_IDENTITY_CODEC.encode(value, {}), value)
+        if data := encode_plain(value):
+            digest = digest_plain(value, data)
+        else:
+            digest = digest_message(_IDENTITY_CODEC.encode(value, {}), value)
         # Bodies that share an identity would match by position, and could get each other's results.
         earlier = self._identified.setdefault(digest, message)
         if (
@@ -79,13 +82,15 @@ class Children(NamedTuple):
     topic: TopicRef
     # Raises if the call has the wrong form.
     check_form: Callable[[], None]
-    bodies: Iterable[object]
+    bodies: Iterable[Any]
     options: Mapping[str, object]
     inherit: bool
     return_exceptions: bool = False
     matching: Matching | None = None
     # The function of the task, if the children are its calls.
     function: object = None
+    # Set if `bodies` has the list of arguments for each call of this task.
+    task: ChildTask | None = None
 
     def check(self) -> TopicCodec:
         """Checks everything but the bodies, and returns the codec of the children's topic."""
@@ -143,18 +148,19 @@ def describe_children(
 ) -> Children:
     """Parses the arguments of `job.call_many`. `columns` has the bodies, or the values of each parameter."""
     is_from_set = any(isinstance(column, set | frozenset) for column in columns)
-    matching = Matching(identity, is_from_set)
-    if not (given := to_child_task(topic)):
+    given = to_child_task(topic)
+    matching = Matching(identity, is_from_set=is_from_set, is_task=given is not None)
+    if not given:
         refuse_extra(columns[1:], "job.call_many(step_name, topic, [data, data])")
         check = partial(check_many, columns[0], options)
         return Children(name, topic, check, columns[0], options, inherit, return_exceptions, matching)
     task = given.using(**options)
     for column in columns:
         check_many(column, task._overrides)
-    calls = (TaskCall(task._to_child(args, {}), args) for args in zip_arguments(columns, "job.call_many()"))
+    rows = map(list, zip_arguments(columns, "job.call_many()"))
     check = partial(_check_pairing, columns)
     return Children(
-        name, task._topic_name, check, calls, {}, inherit, return_exceptions, matching, task._function
+        name, task._topic_name, check, rows, {}, inherit, return_exceptions, matching, task._function, task
     )
 
 
@@ -187,24 +193,21 @@ def merge_options(shared: Mapping[str, object], body: object, inherited: Json) -
     return options
 
 
-def encode_child(codec: TopicCodec, body: object, options: Json) -> bytes:
-    """Encodes a child with its merged options, and without its topic."""
-    value = body.body if isinstance(body, Message) else body
-    return add_trace_context(codec.encode(value, options, CHILD_FIELDS))
+def check_children(name: str, messages: list[bytes], sizes: list[int | None]) -> int:
+    """Raises if any topic would refuse a child of `call_many`. Returns the size of the largest body.
 
-
-def check_children(name: str, messages: list[bytes]) -> int:
-    """Raises if any topic would refuse a child of `call_many`. Returns the size of the largest body."""
+    `sizes` has the size of each body that was put into the template of an earlier message.
+    """
     if len(messages) > CHILDREN_MAX:
         raise Reject(
             f'Step "{name}" has too many children. One call can have at most {CHILDREN_MAX}. '
             "Split the call, or give each child several items."
         )
     largest = 0
-    for at, message in enumerate(messages):
+    for at, (message, size) in enumerate(zip(messages, sizes, strict=True)):
         try:
             check_size(len(message), MESSAGE_BYTES_MAX)
-            largest = max(largest, check_message(message))
+            largest = max(largest, size or check_message(message))
         except RrmqError as error:
             raise RrmqError(f'Child {at} of step "{name}" cannot be published. {error}', error.code) from None
     return largest

@@ -18,6 +18,7 @@ from ..._errors import Reject
 from ..._messages.codec import ChildOptions, Message
 from ..._publishing.task_ref import ChildTask, merge_overrides, task_adapters
 from ..._tasks.calls import check_arguments
+from ..._tasks.options import has_computed_options
 from ._backend import Backend
 from ._calls import Call, parse_call, round_trip, to_storable
 from ._options import to_declaration
@@ -50,6 +51,9 @@ class _DjangoChild(ChildTask):
 
     def _has_parameter(self, name: str) -> bool:
         return name in read_signature(self._task.func).parameters
+
+    def _has_computed_options(self) -> bool:
+        return has_computed_options(self._declaration)
 
     def _to_call(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Message[Any]:
         call = Call(self._task, round_trip(args), round_trip(kwargs))
