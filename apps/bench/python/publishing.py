@@ -41,6 +41,22 @@ def measure(work: Callable[[], object]) -> float:
     return time.process_time() - started
 
 
+def enqueue_in_transaction(cells: list[Any]) -> float:
+    task = declare_django_task()
+    from django.db import transaction
+
+    from rrmq.django import get_client
+
+    def enqueue_all() -> None:
+        with transaction.atomic():
+            for cell in cells:
+                task.enqueue(cell)
+
+    # Like the baseline, this client has its connection before the measurement.
+    get_client().topic(TOPIC).count()
+    return measure(enqueue_all)
+
+
 def call_many(client: rrmq.Client, target: Any, cells: list[Any]) -> float:
     """Measures a worker from the publish of a parent until its last child is published."""
     parents = client.topic(f"{TOPIC}-parents")
@@ -72,6 +88,7 @@ if __name__ == "__main__":
             "call-tasks": lambda: call_many(client, topic.task(answer), cells),
             "call-django-tasks": lambda: call_many(client, declare_django_task(), cells),
             "call-topic": lambda: call_many(client, topic, cells),
+            "django-commit": lambda: enqueue_in_transaction(cells),
         }
         cpu_seconds = methods[METHOD]()
     print(json.dumps({"time": (time.perf_counter() - started_at) * 1000, "client CPU": cpu_seconds * 1000}))

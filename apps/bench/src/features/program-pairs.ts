@@ -8,7 +8,16 @@ import { pathToFileURL } from 'node:url';
 import { NODE_ENV } from '../cluster/cluster.ts';
 import { PACKAGE_DIRECTORY } from '../run.ts';
 import { WAIT_MS_MAX } from '../waiting.ts';
-import { checkCount, type Cost, fillTopic, measureCost, type Pair, type Setting, type Side } from './pair.ts';
+import {
+  checkCount,
+  type Cost,
+  fillTopic,
+  measureCost,
+  measureTotalCost,
+  type Pair,
+  type Setting,
+  type Side,
+} from './pair.ts';
 
 /** Runs a program in the measured checkout. Its output goes to a file, so that reading it is not part of its cost. */
 async function runProgram(
@@ -129,13 +138,18 @@ const publishInPython =
   (method: string): Side =>
   async (setting, size) => {
     await fillTopic(setting, 0);
-    const output = await runPython(setting, 'publishing.py', method, size);
+    let output = '';
+    const whole = await measureTotalCost(setting, setting.nodePid, async () => {
+      output = await runPython(setting, 'publishing.py', method, size);
+    });
     checkCount('jobs', (await setting.client.topics.get(setting.topic)).stats.ready, size);
-    return JSON.parse(output) as Cost;
+    const own = JSON.parse(output) as Required<Pick<Cost, 'time' | 'client CPU'>>;
+    const serverMs = (whole['total CPU'] ?? NaN) - (whole['client CPU'] ?? NaN);
+    return { ...own, 'total CPU': own['client CPU'] + serverMs };
   };
 
 const callMany = (method: string): Pair => ({
-  sizes: [5000, 50_000],
+  sizes: [5000, 20_000],
   unit: 'children',
   metric: 'client CPU',
   target: 1.2,
@@ -184,4 +198,13 @@ export const PROGRAM_PAIRS = {
   'call-many-tasks': callMany('call-tasks'),
   'call-many-django': callMany('call-django-tasks'),
   'call-many-topic': callMany('call-topic'),
+  'django-commit': {
+    sizes: [1000, 5000],
+    unit: 'tasks',
+    metric: 'total CPU',
+    target: 3,
+    feature: publishInPython('django-commit'),
+    baseline: publishInPython('enqueue-many'),
+    against: 'enqueue_many',
+  },
 } satisfies Record<string, Pair>;

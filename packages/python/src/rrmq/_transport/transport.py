@@ -166,6 +166,7 @@ class Transport:
         self._blocking_network = BlockingNetwork(self._connector)
         # This is false in the copy that performs a setup.
         self.waits_for_setups = True
+        self._waits_for_room = True
         self._worker_name = options.get("worker_name")
         self._headers = {"User-Agent": USER_AGENT, "Content-Type": "application/json"}
         self.token = _trim_token(options.get("token")) or _trim_token(options.get("admin_token"))
@@ -183,6 +184,12 @@ class Transport:
     def to_blocking(self) -> "Transport":
         """Returns a transport for `run_blocking`, which shares this one's knowledge of the cluster."""
         return self._with_network(self._blocking_network)
+
+    def to_impatient(self) -> "Transport":
+        """Returns a transport that raises at once if a paused or full topic has refused a request."""
+        transport = copy.copy(self)
+        transport._waits_for_room = False
+        return transport
 
     def _with_network(self, network: Network) -> "Transport":
         transport = copy.copy(self)
@@ -269,7 +276,8 @@ class Transport:
                     outcome = "unknown"
                     repeats.note_unknown_outcome()
                 error.outcome, previous = outcome, error
-                is_blocked = error.code in BLOCKED_CODES and repeats.rule != "keyed"
+                waits = repeats.rule == "keyed" and (self._waits_for_room or outcome == "unknown")
+                is_blocked = error.code in BLOCKED_CODES and not waits
                 # A last attempt without enough time would turn a clear error into an unknown outcome.
                 if not error.retryable or is_blocked or monotonic() + pause + min(1, timeout / 4) >= deadline:
                     raise

@@ -77,24 +77,25 @@ def _warn_once(text: str) -> None:
     log.warning("%s", text)
 
 
-def _isolate_dead_duplicate(
-    databases: Sequence[str | None], publish: Callable[[], object]
-) -> Callable[[], None]:
-    """Makes a publish that waits for a commit log the error `duplicate-of-dead-letter` instead of raising it.
+def publish_or_log(publish: Callable[[], object]) -> None:
+    """Logs the error `duplicate-of-dead-letter` of a publish that has waited for a commit.
 
     After an exception, Django would drop the later messages of the committed transaction.
     """
+    try:
+        publish()
+    except RrmqError as error:
+        if error.code != "duplicate-of-dead-letter":
+            raise
+        log.error("A message was not published after its transaction had committed. %s", error)
+
+
+def _isolate_dead_duplicate(
+    databases: Sequence[str | None], publish: Callable[[], object]
+) -> Callable[[], object]:
     is_deferred = any(transaction.get_connection(each).in_atomic_block for each in databases)
-
-    def publish_or_log() -> None:
-        try:
-            publish()
-        except RrmqError as error:
-            if not is_deferred or error.code != "duplicate-of-dead-letter":
-                raise
-            log.error("A message was not published after its transaction had committed. %s", error)
-
-    return publish_or_log
+    # Django's log of a failed robust hook needs a `__qualname__`, which a `partial` lacks.
+    return (lambda: publish_or_log(publish)) if is_deferred else publish
 
 
 def on_commits(databases: Sequence[str], callback: Callable[[], object]) -> None:

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields
 from datetime import datetime, timedelta, timezone
+from functools import partial
+from itertools import takewhile
 from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar, cast
 from weakref import WeakValueDictionary
@@ -30,22 +32,25 @@ from ..._messages.codec import Message, TopicCodec
 from ..._messages.delivery import find_predecessor
 from ..._messages.validation import check_message
 from ..._platform.network import run_blocking
+from ..._publishing.producer import BaseTopic
 from ..._sync import Topic
 from ..._tasks.calls import TOPIC_DEFAULTS, check_arguments
 from ..._tasks.running import UNKNOWN_TASK_SECONDS
 from ..._tasks.schedules import Schedulable, TopicSchedules
-from ..._transport.transport import api_path
+from ..._transport.transport import BLOCKED_CODES, api_path
 from .._clients import get_client
 from .._commit import (
     check_database,
     check_topic,
     list_transactions,
     on_commits,
+    publish_or_log,
     select_databases,
     skip_cost_check,
     warn_of_manual_transactions,
     will_commit,
 )
+from ._batches import BatchedHook
 from ._calls import Call, parse_call, round_trip
 from ._ids import ID_LENGTH_MAX, QueueTopic, add_secret, assign_early_id, parse_result_id, read_result_id
 from ._options import to_declaration
@@ -63,6 +68,31 @@ _KEYS = dict.fromkeys(
 # The calls that wait for a commit, by the IDs of their results. After a rollback, Django drops the callback
 # that refers to a call.
 _uncommitted: WeakValueDictionary[str, Call] = WeakValueDictionary()
+
+
+class _Outgoing:
+    """A call on its way to the cluster. If it waits for a commit, its caller may already have `result`."""
+
+    def __init__(
+        self, call: Call, message: Message[Json], encoded: bytes, result: "AnyResult | None" = None
+    ) -> None:
+        self.call = call
+        self.result = result
+        # Any call may follow a commit, because Django advises `transaction.on_commit(task.enqueue)`.
+        self.encoded = skip_cost_check(encoded)
+        self.reply: Json | None = None
+        # The error of a batch whose first unpublished call this is.
+        self.error: RrmqError | None = None
+        self._options = message.options
+
+    def confirm(self, reply: Json) -> None:
+        """Takes the cluster's reply, and creates or updates the result."""
+        published_at, options = reply.get("publishedAt"), self._options
+        enqueued_at = parse_timestamp(published_at) if published_at else datetime.now(timezone.utc)
+        id = read_result_id(reply["id"], options.get("dedup_id"), options.get("attributes") or {})
+        _uncommitted.pop(self.result.id if self.result else "", None)
+        self.reply, self.result = reply, self.result or create_result(self.call, id, None)
+        update(self.result, id=id, enqueued_at=enqueued_at)
 
 
 class Backend(BaseTaskBackend):
@@ -125,7 +155,7 @@ class Backend(BaseTaskBackend):
             warn_of_manual_transactions(task.module_path, database)
         message = call.to_message()
         add_secret(message)
-        return cast("TaskResult[P, T]", self._publish(call, message, self._encode(call, message)))
+        return cast("TaskResult[P, T]", self._publish(_Outgoing(call, message, self._encode(call, message))))
 
     def get_result(self, result_id: str) -> AnyResult:
         """Returns a result, or raises `TaskResultDoesNotExist` if it has expired or its task was canceled.
@@ -305,26 +335,45 @@ class Backend(BaseTaskBackend):
         self._ensure_topic(topic)
         return use(topic)
 
-    def _publish(
-        self, call: Call, message: Message[Json], encoded: bytes, result: "AnyResult | None" = None
-    ) -> AnyResult:
-        """Publishes a call. If it has waited for a commit, this updates the result that its caller has."""
+    def _publish(self, outgoing: _Outgoing) -> AnyResult:
+        """Publishes a call, unless its batch has done so, and sends the signal."""
+        if outgoing.error:
+            raise outgoing.error
+        if outgoing.reply is None:
+            replies: list[Json] = []
+            encoded, predecessor = outgoing.encoded, find_predecessor(outgoing.encoded)
+            self._with_topic(
+                outgoing.call, lambda topic: run_blocking(topic._publish([encoded], replies, predecessor))
+            )
+            outgoing.confirm(replies[0])
+        assert outgoing.reply and outgoing.result
+        if outgoing.reply.get("replaced") or not outgoing.reply["duplicate"]:
+            task_enqueued.send(type(self), task_result=outgoing.result)
+        return outgoing.result
+
+    def _publish_batch(self, batch: list[_Outgoing]) -> None:
+        """Publishes calls of one topic together. Those that the cluster refuses are left to `_publish`."""
+        # A request has only one predecessor.
+        messages = [*takewhile(lambda each: not find_predecessor(each), (each.encoded for each in batch))]
         replies: list[Json] = []
-        # Any call may follow a commit, because Django advises `transaction.on_commit(task.enqueue)`.
-        encoded = skip_cost_check(encoded)
-        predecessor = find_predecessor(encoded)
-        [receipt] = self._with_topic(
-            call, lambda topic: run_blocking(topic._publish([encoded], replies, predecessor))
-        )
-        published_at = replies[0].get("publishedAt")
-        enqueued_at = parse_timestamp(published_at) if published_at else datetime.now(timezone.utc)
-        options = message.options
-        id = read_result_id(receipt.id, options.get("dedup_id"), options.get("attributes") or {})
-        result = result or create_result(call, id, None)
-        update(result, id=id, enqueued_at=enqueued_at)
-        if receipt.replaced or not receipt.duplicate:
-            task_enqueued.send(type(self), task_result=result)
-        return result
+
+        def send(topic: Topic) -> None:
+            # A topic may have room for single calls, but never for all of them.
+            sender = topic._sender.to_impatient()
+            impatient: BaseTopic = BaseTopic(sender, sender, topic._codec)
+            run_blocking(impatient._publish(messages[len(replies) :], replies, skips_dead=True))
+
+        try:
+            self._with_topic(batch[0].call, send)
+        except RrmqError as error:
+            if error.outcome != "none" or (error.retryable and error.code not in BLOCKED_CODES):
+                # The request has used up its retries, so the first call in it fails as it would alone.
+                error.published = []
+                batch[len(replies)].error = error
+        finally:
+            for outgoing, reply in zip(batch, replies, strict=False):
+                if "deadLetter" not in reply:
+                    outgoing.confirm(reply)
 
     def _enqueue_on_commit(self, call: Call, database: str | None) -> AnyResult:
         check_arguments(to_declaration(call.task), call.args, call.kwargs)
@@ -340,14 +389,21 @@ class Backend(BaseTaskBackend):
         encoded = self._encode(call, message)
         databases = select_databases(call.task.module_path, database)
         size = check_message(encoded)
-        if will_commit(databases[0]):
+        is_deferred = will_commit(databases[0])
+        if is_deferred:
             self._with_topic(call, lambda topic: check_topic(topic, size))
+        outgoing = _Outgoing(call, message, encoded, result)
 
         def publish() -> None:
             _uncommitted.pop(result.id if result else "", None)
-            self._publish(call, message, encoded, result)
+            self._publish(outgoing)
 
-        on_commits(databases, publish)
+        if is_deferred and len(databases) == 1:
+            finish = partial(publish_or_log, publish)
+            group = self, call.task.queue_name
+            BatchedHook(group, outgoing, self._publish_batch, finish).register(databases[0])
+        else:
+            on_commits(databases, publish)
 
 
 def _find_function(name: str) -> object:

@@ -24,11 +24,15 @@ from ._registry import AnyTask
 # The lowest Django priority of each of the priorities 1 to 9. Most applications use small numbers.
 _PRIORITY_BOUNDS = (-50, -10, -1, 0, 1, 2, 6, 11, 51)
 
+_encode_strictly = json.JSONEncoder(allow_nan=False).encode
+
 
 def round_trip(value: object) -> Any:
     """Returns a value as it is after its conversion to JSON, which Django specifies for tasks."""
+    if type(value) is dict and not value:
+        return {}
     try:
-        return json.loads(json.dumps(normalize_json(value), allow_nan=False))
+        return json.loads(_encode_strictly(normalize_json(value)))
     except TypeError as error:
         raise TypeError(f"A task's argument or return value is not JSON serializable. {error}") from None
 
