@@ -2,7 +2,8 @@
 import { Reject } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { restoreTypes, validateRestored } from '../messages/result-types.ts';
-import type { ChildPages } from './child-pages.ts';
+import { HAS_FAST_PATHS } from '../platform/runtime.ts';
+import { listCachedChildren } from './child-pages.ts';
 import type { FanOutOperation } from './operations.ts';
 import { type StepError, recordChildError, restoreChildError } from './step-errors.ts';
 import type { RecordedStep } from './step-journal.ts';
@@ -27,11 +28,7 @@ export const lacksOutcomes = (step: RecordedStep, outcomes: ChildOutcomes | unde
 
 /** Returns the outcomes, or `undefined` if an operator has redriven a child since the step finished. */
 export async function readOutcomes(
-  {
-    parts,
-    id,
-    pages,
-  }: { readonly parts: JobParts; readonly id: string; readonly pages: ChildPages },
+  { parts, id }: { readonly parts: JobParts; readonly id: string },
   step: RecordedStep,
   { children, validate }: FanOutOperation,
   createPlaceholder: (reason: string) => unknown,
@@ -43,7 +40,9 @@ export async function readOutcomes(
     droppedReason: undefined,
   };
   const { all, failures } = outcomes;
-  for await (const page of listChildren(parts, id, step, pages)) {
+  for await (const page of HAS_FAST_PATHS
+    ? listCachedChildren(parts, id, step)
+    : listChildren(parts, id, step.name)) {
     for (const listed of page) {
       const {
         index,

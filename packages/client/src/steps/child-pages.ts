@@ -1,7 +1,9 @@
+import type { V1ReplyOf } from '@rrmq/contract';
+import type { JobParts } from '../handlers/job.ts';
 import type { JobStep } from './step-types.ts';
 
 /** The object that a journal holds for a `calls` step. */
-export type ListedStep = Pick<JobStep, 'name' | 'phase'>;
+type ListedStep = Pick<JobStep, 'name' | 'phase'>;
 
 /** The total size of the pages that a consumer keeps. */
 const CHARS_MAX = 32_000_000;
@@ -59,5 +61,44 @@ export class ChildPages {
   forget(id: string): void {
     this.#chars -= this.#jobs.get(id)?.chars ?? 0;
     this.#jobs.delete(id);
+  }
+}
+
+let caches: WeakMap<JobParts, ChildPages> | undefined;
+
+/** Returns the cache of a consumer. It has its own limit, so that results never evict a journal. */
+export function getChildPages(parts: JobParts): ChildPages {
+  caches ??= new WeakMap();
+  const cache = caches.get(parts) ?? new ChildPages();
+  caches.set(parts, cache);
+  return cache;
+}
+
+type ChildPage = V1ReplyOf<'listChildren'>;
+
+/** Works like `listChildren`, but fetches only the pages that the consumer has not kept. */
+export async function* listCachedChildren(
+  parts: JobParts,
+  id: string,
+  step: ListedStep,
+): AsyncGenerator<ChildPage['children'], void, undefined> {
+  const { api, topic } = parts;
+  const cache = getChildPages(parts);
+  const readPage = async (cursor: string | undefined): Promise<ChildPage> => {
+    const kept = cache.find(id, step, cursor);
+    if (kept !== undefined) return api.values.parse(kept) as ChildPage;
+    const query = { step: step.name, cursor };
+    const request = { name: 'listChildren', params: { topic, id }, query } as const;
+    const { body, text } = await api.pending.runUncounted({}, (scope) => api.call(request, scope));
+    const isFinal = body.children.every(({ state }) =>
+      ['completed', 'dead', 'removed'].includes(state),
+    );
+    if (isFinal && text !== undefined) cache.keep(id, step, cursor, text);
+    return body;
+  };
+  for (let cursor: string | null | undefined; cursor !== null;) {
+    const page: ChildPage = await readPage(cursor);
+    yield page.children;
+    cursor = page.nextCursor;
   }
 }
