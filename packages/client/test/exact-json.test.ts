@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseExact, stringifyExact } from '../src/common/exact-json.ts';
-import { encodeJson } from '../src/transport/body-json.ts';
+import { encodeBodies } from '../src/messages/message-codec.ts';
+import { encodeJson, encodeWithIntegers } from '../src/transport/body-json.ts';
 
 describe('parseExact', () => {
   it.each<[string, unknown]>([
@@ -32,6 +33,61 @@ describe('parseExact', () => {
   it('keeps __proto__ as an ordinary property', () => {
     const json = '{"__proto__":{"id":1234567890123456789}}';
     expect(stringifyExact(parseExact(json))).toBe(json);
+  });
+});
+
+describe('a value with a bigint', () => {
+  const id = 2n ** 63n;
+  class Row {
+    readonly id = id;
+  }
+  class Secret {
+    readonly #text = 'a';
+    read(): string {
+      return this.#text;
+    }
+  }
+  class Pair extends Array {
+    toJSON(): string {
+      return 'pair';
+    }
+  }
+
+  it.each<[string, unknown, string]>([
+    ['alone', -id, `-${id}`],
+    ['in a class', [new Row(), 1n], `[{"id":${id}},1]`],
+    [
+      'in frozen parts',
+      Object.freeze({ a: 1, b: Object.freeze([{ id }, '7']), c: undefined, d: new Date(0) }),
+      `{"a":1,"b":[{"id":${id}},"7"],"d":"1970-01-01T00:00:00.000Z"}`,
+    ],
+    ['under "__proto__"', parseExact(`{"__proto__":${id + 1n}}`), `{"__proto__":${id + 1n}}`],
+    ['without a prototype', Object.assign(Object.create(null), { id }), `{"id":${id}}`],
+  ])('needs no replacer %s', (_, value, json) => {
+    expect(encodeWithIntegers(value)).toBe(json);
+    expect(encodeBodies([{ body: 1 }, { body: value }])).toBe(`{"body":1},{"body":${json}}`);
+    expect(stringifyExact(value)).toBe(json);
+  });
+
+  it.each<[string, unknown, string]>([
+    ['undefined in an array', [id, undefined], `[${id},null]`],
+    ['a toJSON method', { id, toJSON: () => [id] }, `[${id}]`],
+    ['an array with a toJSON method', Pair.of(id), '"pair"'],
+  ])('keeps the form of %s', (_, value, json) => {
+    expect(encodeJson('body', value)).toBe(json);
+  });
+
+  const circular: Record<string, unknown> = { id };
+  Object.assign(circular, { left: circular, right: circular });
+
+  it.each<[string, unknown]>([
+    ['body.b is NaN', { id, b: NaN }],
+    ['body[1].b is a Map', [id, { b: new Map() }]],
+    ['body.b is an instance of Secret', { id, b: new Secret() }],
+    ['circular', circular],
+  ])('is still refused with "%s"', (text, value) => {
+    expect(() => encodeJson('body', value)).toThrow(text);
+    expect(encodeBodies([{ body: value }])).toBeUndefined();
   });
 });
 

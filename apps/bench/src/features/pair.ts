@@ -87,7 +87,7 @@ export async function measureTotalCost(
   return { ...cost, 'total CPU': (cost['client CPU'] ?? NaN) + (await readAtRest()) - beforeMs };
 }
 
-const BATCH_JOBS = 1000;
+export const BATCH_JOBS = 1000;
 
 /** Makes `count` calls, of which `callers` are in flight at a time. */
 export async function callEach(

@@ -1,9 +1,11 @@
 // The features that this process measures through the JavaScript SDK.
 import type { TopicSettings } from '@rrmq/client';
+import { times } from '../figures.ts';
 import { messagesOf } from '../load/messages.ts';
 import { GUIDE_SETTINGS } from '../load/queue-client.ts';
 import { WAIT_MS_MAX, within } from '../waiting.ts';
 import {
+  BATCH_JOBS,
   callEach,
   checkCount,
   fillTopic,
@@ -113,6 +115,18 @@ const addBullmqFlows: Side = async (setting, size) => {
   }
 };
 
+/** Publishes orders that end with one more field. Building the bodies is not part of the cost. */
+const publishWith =
+  (accountId: number | bigint): Side =>
+  async (setting, size) => {
+    await fillTopic(setting, 0);
+    const batch = times(BATCH_JOBS, () => ({ body: { ...(orders.next() as object), accountId } }));
+    const topic = setting.client.topic(setting.topic);
+    return measureCost(setting, () =>
+      callEach(size / BATCH_JOBS, 1, () => topic.publishMany(batch)),
+    );
+  };
+
 const { maxCrashes: _, ...WITHOUT_CRASH_LIMIT } = GUIDE_SETTINGS;
 
 export const SDK_PAIRS = {
@@ -140,6 +154,15 @@ export const SDK_PAIRS = {
   cancel: byId(cancel, 1),
   change: byId(change, 1),
   'concurrent-cancels': byId(cancel, CALLERS),
+  bigint: {
+    sizes: [20_000, 100_000],
+    unit: 'jobs',
+    metric: 'client CPU',
+    target: 2,
+    feature: publishWith(1_234_567_890_123_456_789n),
+    baseline: publishWith(1_234_567_890_123_456),
+    against: 'a body with a number',
+  },
   'small-flows': {
     sizes: [1000, 5000],
     unit: 'flows',

@@ -5,6 +5,7 @@ import {
   MESSAGES_PER_CALL_MAX,
 } from '@rrmq/contract';
 import { amended, asSentence, RrmqError, plainCause, invalidCall } from '../common/error.ts';
+import { parseExact } from '../common/exact-json.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
 import { type CallOptions, type Settings, parseTimeoutMs } from '../common/options.ts';
@@ -241,7 +242,7 @@ function bundlesOf(messages: readonly NewMessage[]): Bundle[] {
         keys: NO_KEYS,
         hasDedupId: false,
         each: () =>
-          (JSON.parse(`[${text}]`) as NewMessage[]).map(({ body }) => encodeMessage(body, {})),
+          (parseExact(`[${text}]`) as NewMessage[]).map(({ body }) => encodeMessage(body, {})),
       });
     } else {
       const others = some.slice(1).map((message, index) => encode(message, index + 1));

@@ -1,5 +1,6 @@
 import { asSentence, hasCode, RrmqError } from '../common/error.ts';
 import { stringifyWith } from '../common/exact-json.ts';
+import { HAS_FAST_PATHS, randomUUID } from '../platform/runtime.ts';
 
 /**
  * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or
@@ -19,7 +20,7 @@ interface JsonRules {
   readonly refusesUndefined?: boolean;
   /**
    * Returns the JSON form of a value. `serialized` is the value after `toJSON`. Unless the whole
-   * value is plain JSON without dates, this is called for each of its parts, in the order of the text.
+   * value is plain JSON without dates, apart from any `bigint`, this is called for each of its parts, in the order of the text.
    */
   readonly convert?: (holder: unknown, given: unknown, serialized: unknown) => unknown;
 }
@@ -65,6 +66,40 @@ function hasPlainParts(value: object, allowsDates: boolean, depth: number): bool
       return false;
   }
   return !isEmpty || !isInstance;
+}
+
+/** This prefix is random and never leaves the process, so no string of the application can contain it. */
+let marker: string | undefined;
+let markedInteger: RegExp | undefined;
+
+/**
+ * Serializes a value that fails `isPlain` only because it has a `bigint`, and returns `undefined` for any other value.
+ * It uses no replacer, which would make `JSON.stringify` several times slower.
+ */
+export function encodeWithIntegers(value: unknown, allowsDates = true): string | undefined {
+  const marked = 'toJSON' in BigInt.prototype ? undefined : markIntegers(value, allowsDates, 0);
+  if (marked === undefined) return undefined;
+  markedInteger ??= new RegExp(`"${marker}(-?\\d+)"`, 'g');
+  return JSON.stringify(marked).replaceAll(markedInteger, '$1');
+}
+
+/** Copies only the path to each `bigint`, which becomes a marked string. */
+function markIntegers(value: unknown, allowsDates: boolean, depth: number): unknown {
+  if (typeof value === 'bigint') return `${(marker ??= randomUUID())}${value}`;
+  if (typeof value !== 'object' || value === null || depth >= PLAIN_DEPTH_MAX) return undefined;
+  const isArray = Array.isArray(value);
+  if ('toJSON' in value || !(isArray || isDataClass(parentOf(value) ?? Object.prototype)))
+    return undefined;
+  let copy: Record<PropertyKey, unknown> | undefined;
+  for (const name of isArray ? value.keys() : Object.keys(value)) {
+    const part = (value as Record<PropertyKey, unknown>)[name];
+    if ((part === undefined && !isArray) || isPlain(part, allowsDates, depth + 1)) continue;
+    const marked = markIntegers(part, allowsDates, depth + 1);
+    if (marked === undefined) return undefined;
+    copy ??= (isArray ? [...value] : { ...value }) as Record<PropertyKey, unknown>;
+    copy[name] = marked;
+  }
+  return copy;
 }
 
 /** Caches the result of `isDataClass` for each prototype. */
@@ -142,6 +177,10 @@ export function encodeOptions(options: unknown): string {
  */
 export function encodeJson(name: string, value: unknown, rules?: JsonRules): string {
   if (isPlain(value, rules?.convert === undefined)) return JSON.stringify(value);
+  if (HAS_FAST_PATHS) {
+    const json = encodeWithIntegers(value, rules?.convert === undefined);
+    if (json !== undefined) return json;
+  }
   const paths = new Map<unknown, string>();
   // `JSON.stringify` calls the replacer for a parent before its children, with `this` set to the containing object.
   function checked(

@@ -1,7 +1,9 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { type RrmqClient, type Topic, connect } from '@rrmq/client';
 import { type EmbeddedQueue, startEmbedded } from '@rrmq/test-support/embedded';
+import { TestProxy } from '@rrmq/test-support/test-proxy';
 import * as z from 'zod';
+import { problem } from '../support/v1-node.ts';
 
 const VALUE = { id: 1234567890123456789n };
 
@@ -45,6 +47,22 @@ describe('a 64-bit integer keeps its digits', () => {
       ...[1, 2, 3].map(() => topic.publishAndWait(body)),
     ];
     for (const result of await Promise.all(results)) expect(result).toEqual(body);
+  });
+
+  it('in a batch that the client must split', async () => {
+    const topic = await createTopic();
+    let requests = 0;
+    using proxy = await new TestProxy(queue.url).listen();
+    proxy.intercept = async ({ path, response, forward, respond }) => {
+      if (path === '/v1/cluster') return response.writeHead(404).end();
+      if (path.includes('/messages') && requests++ === 0)
+        return problem(response, 'too-many-copies');
+      return respond(await forward());
+    };
+    await using producer = connect(proxy.url);
+    await producer.topic(topic.name).publishMany([{ body: VALUE }, { body: VALUE }]);
+    expect(requests).toBe(3);
+    expect((await collect(topic.peek())).map(({ body }) => body)).toEqual([VALUE, VALUE]);
   });
 
   it('in progress, output, follow-ups and changes', async () => {
