@@ -96,7 +96,7 @@ function markIntegers(value: unknown, allowsDates: boolean, depth: number): unkn
     if ((part === undefined && !isArray) || isPlain(part, allowsDates, depth + 1)) continue;
     const marked = markIntegers(part, allowsDates, depth + 1);
     if (marked === undefined) return undefined;
-    copy ??= (isArray ? [...value] : { ...value }) as Record<PropertyKey, unknown>;
+    copy ??= (isArray ? [...(value as unknown[])] : { ...value }) as Record<PropertyKey, unknown>;
     copy[name] = marked;
   }
   return copy;
