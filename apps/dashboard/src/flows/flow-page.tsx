@@ -5,6 +5,7 @@ import { Name } from '../components/name.tsx';
 import { Empty, Problem, Stale } from '../components/notices.tsx';
 import { Pairs } from '../components/pairs.tsx';
 import { formatCount, plural } from '../format.ts';
+import { EndedJob } from '../messages/ending.tsx';
 import { Moment } from '../messages/moment.tsx';
 import { firstLineOf } from '../messages/reason.tsx';
 import { attempt } from '../observations.ts';
@@ -73,7 +74,8 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
       <div class="heading">
         <h1>
           <a href={flowsHref()}>Flows</a> <span class="muted">/</span>{' '}
-          {flow && <Name text={flow.name} />} <small class="muted unbroken">{id}</small>
+          {flow && <Name text={flow.name} />}{' '}
+          <small class="muted unbroken">{flow?.durable ? `job ${flow.steps[0]?.id}` : id}</small>
         </h1>
         {flow && (
           <span class={`pill ${flow.state}`} role="status">
@@ -116,6 +118,13 @@ export function FlowPage({ id, query }: { id: string; query: Query }) {
 function Gone({ last, isCancelled }: { last: FlowBody | undefined; isCancelled: boolean }) {
   const ending = isCancelled ? 'was cancelled' : 'has ended';
   const title = last ? `This ${last.durable ? 'job' : 'flow'} ${ending}.` : 'Flow not found.';
+  const job = last?.durable && !isCancelled ? last.steps[0] : undefined;
+  if (job !== undefined)
+    return (
+      <EndedJob topic={job.topic} id={job.id} title={title}>
+        <p>The steps of a durable job are deleted when the job leaves its topic.</p>
+      </EndedJob>
+    );
   return (
     <Empty title={title}>
       {last?.durable !== true && (

@@ -9,8 +9,9 @@ import {
   useDryRun,
   withCascade,
 } from '../components/cascade.tsx';
+import { Name } from '../components/name.tsx';
 import { messageOf } from '../components/notices.tsx';
-import { go, topicHref } from '../route.ts';
+import { prepareGo, topicHref } from '../route.ts';
 import { may } from '../session.ts';
 import { useLifetime } from '../store.ts';
 import { type Message, checkUnedited } from './content.ts';
@@ -40,7 +41,11 @@ async function previewDeletion(props: Original, signal: AbortSignal) {
   );
 }
 
-async function deleteOriginal(props: Original, published: string): Promise<string> {
+async function deleteOriginal(
+  props: Original,
+  published: string,
+  go: (href: string) => void,
+): Promise<string> {
   const result = await requestDeletion(props).catch((error: unknown) => {
     throw new Error(`${published} The original could not be deleted. ${messageOf(error)}`);
   });
@@ -71,6 +76,7 @@ export function useReplacement(topic: string, original: Message | undefined): Re
   );
   const lifetime = useLifetime();
   const isPublished = useRef(false);
+  const go = prepareGo();
   return {
     isChosen,
     choose,
@@ -84,14 +90,14 @@ export function useReplacement(topic: string, original: Message | undefined): Re
     },
     async finish(published) {
       isPublished.current = true;
-      return replaced ? deleteOriginal(replaced, published) : published;
+      return replaced ? deleteOriginal(replaced, published, go) : published;
     },
   };
 }
 
 /** Says what a copy loses, and offers to delete the original. */
 export function OriginalFields(props: Original & { readonly replacement: Replacement }) {
-  const { dedupId, flow, ownFlow, state } = props.original;
+  const { dedupId, flow, origin, ownFlow, state } = props.original;
   const { isChosen, choose, preview } = props.replacement;
   return (
     <>
@@ -99,6 +105,12 @@ export function OriginalFields(props: Original & { readonly replacement: Replace
         <p class="muted">
           The deduplication ID is not copied, because the topic would discard the copy as a
           duplicate.
+        </p>
+      )}
+      {origin !== undefined && origin.topic !== props.topic && (
+        <p class="banner warn">
+          The job failed in <Name text={origin.topic} />, but the copy goes to{' '}
+          <Name text={props.topic} /> and has no origin, so no redrive returns it.
         </p>
       )}
       {state === 'leased' && (

@@ -84,14 +84,28 @@ function describeJobs({ attribute }: JobFilter): string {
   return name === undefined ? 'jobs' : `“${printable(name)}” jobs`;
 }
 
+/** A button has room for the start of one error. */
+const CAUSE_LENGTH_MAX = 24;
+
+function describeCause({ cause }: JobFilter): string {
+  if (cause === undefined) return '';
+  const [first = ''] = cause.split('\n');
+  const start = first.slice(0, CAUSE_LENGTH_MAX);
+  return ` with “${printable(start)}${start === cause ? '' : '…'}”`;
+}
+
 export const toJobsLink = (filter: JobFilter): Control => ({
-  text: `View ${STATE_WORDS[filter.state]}${describeJobs(filter)}`,
+  text:
+    filter.state === 'all' && filter.waitsFor !== undefined
+      ? 'View affected jobs'
+      : `View ${STATE_WORDS[filter.state]}${describeJobs(filter)}`,
   href: jobsHref(filter),
 });
 
 /** Only the search page has filters, and finds the jobs that were moved to a dead-letter topic. */
 function jobsHref({ topic, state, ...filter }: JobFilter): string {
-  const inState = state === 'all' ? {} : { state };
+  // Without a state, `waitsFor` selects only the jobs in the state `waiting`.
+  const inState = state === 'all' && filter.waitsFor === undefined ? {} : { state };
   return state === 'dead' || state === 'step-retrying' || Object.keys(filter).length > 0
     ? searchHref({ topic, ...inState, ...filter, only: 'jobs' })
     : topicHref(topic, inState);
@@ -161,8 +175,11 @@ export function listRedriveButtons(
     caveat: caveat.length > 0 ? <Advice items={caveat} problems={problems} /> : undefined,
     topicTotal: findTotal(work),
   };
+  const hasOneCause = new Set(filters.map(({ cause }) => cause)).size === 1;
+  const describe = (query: JobFilter): string =>
+    hasOneCause ? describeJobs(query) : describeJobs(query) + describeCause(query);
   return filters.map((query) => ({
-    text: `Redrive ${filters.length === 1 ? 'jobs' : describeJobs(query)}`,
+    text: `Redrive ${filters.length === 1 ? 'jobs' : describe(query)}`,
     run: () => onChange({ action: 'redrive', query, outage }),
   }));
 }

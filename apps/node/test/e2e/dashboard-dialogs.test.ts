@@ -89,7 +89,7 @@ withBrowser("The dashboard's dialogs", () => {
   it('say that cancelling a durable job deletes its steps, and show that it was cancelled', async () => {
     const { flow } = await startDurable('trips');
     await visit(`flows/${flow}`);
-    await tab.press('Cancel flow');
+    await tab.press('Cancel job');
     await tab.sees(
       /the job and its 4 steps, including the results .* also discards 2 unfinished child jobs/,
     );
@@ -252,11 +252,11 @@ withBrowser("The dashboard's dialogs", () => {
     await fill('held');
     await send('POST', 'topics/held/pause', { receiving: true });
     await visit('topics/held');
-    await tab.press('Resume');
-    expect(await tab.page.getByLabel('Pause receiving').isChecked()).toBe(true);
-    await tab.page.getByLabel('Pause publishing').check();
+    await tab.press('Pause');
+    expect(await tab.page.getByLabel('Pause publishing').isChecked()).toBe(true);
+    expect(await tab.page.getByLabel('Pause receiving').count()).toBe(0);
     await expectAccessible();
-    await tab.confirm('Apply');
+    await tab.confirm('Pause');
     await tab.sees('Topic paused for publishing and receiving.');
     expect(await send('GET', 'topics/held')).toMatchObject({
       paused: { publishing: true, receiving: true },

@@ -165,8 +165,10 @@ const clusterProblemSchema = object({
             'outage-start',
             'missed-start',
             'review-earlier',
+            'other-errors',
+            'topic-deleted',
           ]),
-          '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. Later releases can add codes.',
+          '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. `other-errors` says that `jobs` leaves out or includes deaths with other errors. `topic-deleted` marks an ended problem whose topic is gone. Later releases can add codes.',
         ],
         text: anyString,
       }),
@@ -178,8 +180,10 @@ const clusterProblemSchema = object({
     'CLI command for that advice, quoted for a POSIX shell. Words in angle brackets are placeholders.',
   ],
   action: [
-    z.enum(['run-now', 'redrive', 'resume-receiving', 'resume-publishing']).exactOptional(),
-    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`. Later releases can add actions.',
+    z
+      .enum(['run-now', 'redrive', 'accept', 'resume-receiving', 'resume-publishing'])
+      .exactOptional(),
+    'Operation that helps once the cause is fixed. `run-now` and `redrive` apply to `jobs`, and the others to `topic`. `accept` is only for a change of steps that is deliberate. Later releases can add actions.',
   ],
   jobs: [
     object({
@@ -188,10 +192,11 @@ const clusterProblemSchema = object({
       attribute: anyString.exactOptional(),
       key: anyString.exactOptional(),
       waitsFor: anyString.exactOptional(),
+      cause: anyString.exactOptional(),
       since: timeSchema.exactOptional(),
       until: timeSchema.exactOptional(),
     }).exactOptional(),
-    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages. An ended problem adds `until`, which excludes those of later ones.',
+    'Filter that selects the affected jobs. Pass all of its fields, because `since` excludes the dead letters of earlier outages, and `cause` those with unrelated errors. An ended problem adds `until`, which excludes those of later ones.',
   ],
   threshold: [
     object({
@@ -225,7 +230,7 @@ const problemListSchema = object({
       total: [integer, 'Number of ended problems that the leader remembers.'],
       completeSince: [timeSchema, 'Problems that ended before this time may be missing.'],
     }).exactOptional(),
-    "The problems that ended in the last day, if the request has `ended`. They are kept in the leader's memory.",
+    'The problems that ended in the last day, if the request has `ended`. They are kept in memory, and those of failing or dying jobs outlast a change of leader.',
   ],
 });
 

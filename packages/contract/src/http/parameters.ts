@@ -14,6 +14,7 @@ import {
 } from '../schemas/fields.ts';
 import { headers } from '../schemas/headers.ts';
 import {
+  CAUSES_BYTES_MAX,
   KEY_BYTES_MAX,
   LEASE_MS_MAX,
   LEASE_MS_MIN,
@@ -332,9 +333,9 @@ export const v1Parameters = {
   cause: {
     in: 'query',
     name: 'cause',
-    schema: shortText(SEARCH_BYTES_MAX),
+    schema: shortText(CAUSES_BYTES_MAX),
     summary:
-      'Select only the group of failed messages that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers.',
+      'Select only the group of failed messages that has exactly this `reason`. A text without `*` never selects failures with other IDs or numbers. To select several groups, put each on its own line.',
   },
   messageKey: {
     in: 'query',
@@ -352,7 +353,8 @@ export const v1Parameters = {
     in: 'query',
     name: 'waitsFor',
     schema: shortText(STEP_NAME_BYTES_MAX),
-    summary: 'Select only jobs that wait for a step or a signal with exactly this name.',
+    summary:
+      'Select only jobs that wait for a step or a signal with exactly this name. With the state `all`, `rrmq:conflict` selects the unfinished jobs whose handler does not repeat their recorded steps.',
   },
   exact: {
     in: 'query',
@@ -367,6 +369,13 @@ export const v1Parameters = {
     schema: oneOf(selectableStates),
     summary:
       'Select only results in this state. `retrying` and `scheduled` are the delayed messages with and without a failure. `step-retrying` selects the waiting jobs with a durable step that waits for its retry. `all` means every state except `completed`. Default: every state, including `completed`.',
+  },
+  includeParked: {
+    in: 'query',
+    name: 'includeParked',
+    schema: trueOrFalse,
+    summary:
+      'If `true`, a job that is ready in a dead-letter topic also counts as a dead letter, both there and in the topic that it failed in. Your token must be able to read both topics.',
   },
   only: {
     in: 'query',

@@ -24,6 +24,12 @@ export {
   type StepDifferenceReport,
   differenceReportSchema,
 } from '../calls/conflicts.ts';
+export {
+  describeAcceptance,
+  explainObstacle,
+  listAcceptable,
+  listPreviewed,
+} from '../responses/acceptance-previews.ts';
 export { type ConflictPreview, sumConflicts } from '../responses/conflict-groups.ts';
 export {
   type ConfigurationBody,
@@ -100,6 +106,7 @@ export {
   schedulePageSchema,
   scheduleSchema,
 } from '../calls/schedules.ts';
+export { hasDroppedRun } from '../responses/dropped-runs.ts';
 export {
   type SettleBody,
   type SettledBody,
@@ -149,6 +156,7 @@ export { type TopicPage, topicPageSchema } from '../calls/topics.ts';
 export type { JobStatusBody, WaitOutcomeBody } from '../calls/watching.ts';
 export { countAnswered, describeAnswered, sumAnswered } from '../responses/answered-jobs.ts';
 export { describeCascade, sumCascades } from '../responses/cascades.ts';
+export { type ForgottenStep, describeRepeatedChildren } from '../responses/repeated-children.ts';
 export { describeOverflowLoss, describeRejectionLoss } from '../topics/overflow-loss.ts';
 export { isCoveredByProblems } from '../responses/covered-diagnoses.ts';
 export { crc32 } from '../crc32/index.ts';
@@ -186,6 +194,7 @@ export {
 } from '../text/json-source.ts';
 export { deliveriesOf, partOfToken, tokenOfPart, tokenSchema } from '../messages/lease-token.ts';
 export {
+  CAUSES_BYTES_MAX,
   BATCH_WAIT_MS_MAX,
   CONFLICT_STEP_PREFIX,
   THROWN_AFTER_BYTES_MAX,

@@ -46,7 +46,7 @@ export function* planCommand(
     holder,
     messages,
     admission,
-    ledger: cursor.ledger,
+    cursor,
   });
   // The last job of the page must have time left for its own cascade.
   const endsMs = performance.now() + Math.min(request.countMs / 2, limits.scanMsMax);
@@ -141,6 +141,7 @@ function* select(
   };
   // A cursor in a topic that is no longer a dead-letter topic of this one selects nothing.
   if (cursor.holder !== 0) range.only = holder === undefined ? [] : yield* resolve(holder);
+  else if (body.parkedIn !== undefined) range.only = [];
   let { filter } = scope;
   if (body.action === 'accept') {
     if (!queue.relations.hasSteps((holder ?? topic).name)) range.only = [];
