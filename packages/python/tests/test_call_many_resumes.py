@@ -109,6 +109,24 @@ def test_a_redrive_gets_the_new_results(
         assert topic.wait_for(id, timeout=TIMEOUT) == expected
 
 
+def test_a_truncated_page_is_downloaded_again(
+    topic: rrmq.Topic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request, lengths = Transport.request, [20]
+
+    async def truncate(self: Transport, path: str, *args: Any, **options: Any) -> Any:
+        response = await request(self, path, *args, **options)
+        # A proxy can end a response by closing its connection, so that nothing shows the loss.
+        if "/children?" in path and lengths:
+            return replace(response, content=response.content[: lengths.pop()])
+        return response
+
+    monkeypatch.setattr(Transport, "request", truncate)
+    with topic.start(lambda job: job.call_many("rows", target, [1, 2])), target.start(lambda job: job.body):
+        assert topic.wait_for(topic.publish(None).id, timeout=TIMEOUT) == [1, 2]
+    assert not lengths
+
+
 STEP = Step("rows", "calls", "completed", 1, b"null", {})
 
 
