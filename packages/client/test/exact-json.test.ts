@@ -73,6 +73,11 @@ describe('a value with a bigint', () => {
     ['undefined in an array', [id, undefined], `[${id},null]`],
     ['a toJSON method', { id, toJSON: () => [id] }, `[${id}]`],
     ['an array with a toJSON method', Pair.of(id), '"pair"'],
+    [
+      'a bigint that only a toJSON method returns',
+      [id, Object.assign([1], { toJSON: () => id })],
+      `[${id},${id}]`,
+    ],
   ])('keeps the form of %s', (_, value, json) => {
     expect(encodeJson('body', value)).toBe(json);
   });
@@ -85,6 +90,15 @@ describe('a value with a bigint', () => {
     ['body[1].b is a Map', [id, { b: new Map() }]],
     ['body.b is an instance of Secret', { id, b: new Secret() }],
     ['circular', circular],
+    [
+      'Cannot serialize to JSON: The row is closed',
+      {
+        id,
+        get b(): never {
+          throw new Error('The row is closed.');
+        },
+      },
+    ],
   ])('is still refused with "%s"', (text, value) => {
     expect(() => encodeJson('body', value)).toThrow(text);
     expect(encodeBodies([{ body: value }])).toBeUndefined();

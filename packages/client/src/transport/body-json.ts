@@ -77,10 +77,15 @@ let markedInteger: RegExp | undefined;
  * It uses no replacer, which would make `JSON.stringify` several times slower.
  */
 export function encodeWithIntegers(value: unknown, allowsDates = true): string | undefined {
-  const marked = 'toJSON' in BigInt.prototype ? undefined : markIntegers(value, allowsDates, 0);
-  if (marked === undefined) return undefined;
-  markedInteger ??= new RegExp(`"${marker}(-?\\d+)"`, 'g');
-  return JSON.stringify(marked).replaceAll(markedInteger, '$1');
+  try {
+    const marked = 'toJSON' in BigInt.prototype ? undefined : markIntegers(value, allowsDates, 0);
+    if (marked === undefined) return undefined;
+    markedInteger ??= new RegExp(`"${marker}(-?\\d+)"`, 'g');
+    return JSON.stringify(marked).replaceAll(markedInteger, '$1');
+  } catch {
+    // A getter has thrown, or a `toJSON` method has returned a `bigint`. The slow path handles both.
+    return undefined;
+  }
 }
 
 /** Copies only the path to each `bigint`, which becomes a marked string. */
