@@ -8,7 +8,16 @@ import { pathToFileURL } from 'node:url';
 import { NODE_ENV } from '../cluster/cluster.ts';
 import { PACKAGE_DIRECTORY } from '../run.ts';
 import { WAIT_MS_MAX } from '../waiting.ts';
-import { checkCount, fillTopic, measureCost, type Pair, type Setting, type Side } from './pair.ts';
+import {
+  checkCount,
+  type Cost,
+  fillTopic,
+  measureCost,
+  measureTotalCost,
+  type Pair,
+  type Setting,
+  type Side,
+} from './pair.ts';
 
 /** Runs a program in the measured checkout. Its output goes to a file, so that reading it is not part of its cost. */
 async function runProgram(
@@ -32,6 +41,22 @@ const runCli = (setting: Setting, ...args: string[]): Promise<void> =>
 
 const runScript = (setting: Setting, code: string): Promise<void> =>
   runProgram(setting, process.execPath, ['--input-type=module', '--eval', code]);
+
+/** Runs a Python program, whose first arguments are the URL and the topic, and returns its output. */
+export async function runPython(
+  setting: Setting,
+  file: string,
+  ...args: readonly (string | number)[]
+): Promise<string> {
+  const path = join(PACKAGE_DIRECTORY, 'python', file);
+  await runProgram(setting, setting.python, [
+    path,
+    setting.url,
+    setting.topic,
+    ...args.map(String),
+  ]);
+  return readFile(setting.outputFile, 'utf8');
+}
 
 const embeddedUrlOf = ({ checkout }: Setting): URL =>
   pathToFileURL(join(checkout, 'apps/node/dist/embedded.js'));
@@ -104,11 +129,34 @@ const pythonWorkers =
   (phase: 'start' | 'stop'): Side =>
   async (setting, size) => {
     await fillTopic(setting, 0);
-    const args = [join(PACKAGE_DIRECTORY, 'python/stop.py'), setting.url, setting.topic, `${size}`];
-    await runProgram(setting, setting.python, args);
-    const output = await readFile(setting.outputFile, 'utf8');
+    const output = await runPython(setting, 'stop.py', size);
     return { time: (JSON.parse(output) as Record<typeof phase, number>)[phase] };
   };
+
+/** The Python program measures its own CPU time, for the same reason. */
+const publishInPython =
+  (method: string): Side =>
+  async (setting, size) => {
+    await fillTopic(setting, 0);
+    let output = '';
+    const whole = await measureTotalCost(setting, setting.nodePid, async () => {
+      output = await runPython(setting, 'publishing.py', method, size);
+    });
+    checkCount('jobs', (await setting.client.topics.get(setting.topic)).stats.ready, size);
+    const own = JSON.parse(output) as Required<Pick<Cost, 'time' | 'client CPU'>>;
+    const serverMs = (whole['total CPU'] ?? NaN) - (whole['client CPU'] ?? NaN);
+    return { ...own, 'total CPU': own['client CPU'] + serverMs };
+  };
+
+const callMany = (method: string): Pair => ({
+  sizes: [5000, 20_000],
+  unit: 'children',
+  metric: 'client CPU',
+  target: 1.2,
+  feature: publishInPython(method),
+  baseline: publishInPython('enqueue-many'),
+  against: 'enqueue_many',
+});
 
 export const PROGRAM_PAIRS = {
   'embedded-tests': {
@@ -146,5 +194,17 @@ export const PROGRAM_PAIRS = {
     feature: pythonWorkers('stop'),
     baseline: pythonWorkers('start'),
     against: 'a start with one job',
+  },
+  'call-many-tasks': callMany('call-tasks'),
+  'call-many-django': callMany('call-django-tasks'),
+  'call-many-topic': callMany('call-topic'),
+  'django-commit': {
+    sizes: [1000, 5000],
+    unit: 'tasks',
+    metric: 'total CPU',
+    target: 3,
+    feature: publishInPython('django-commit'),
+    baseline: publishInPython('enqueue-many'),
+    against: 'enqueue_many',
   },
 } satisfies Record<string, Pair>;
