@@ -180,6 +180,17 @@ describe.each([
   });
 });
 
+it('does not strand a parent that has died of an unrelated error after a step with settle', async () => {
+  await using t = await JobCalls.start();
+  await callMany(t, { settle: true });
+  await finishChildren(t);
+  const token = await t.lease('orders');
+  await t.record(token, [{ ...CALLS, error: { name: 'Error', message: 'Down' }, unrelated: true }]);
+  await t.settle('reject', token);
+  expect((await listSteps(t)).steps[0]?.phase).toBe('failed');
+  expect(await preview(t, 'POST', PURGE, { state: 'dead' })).toBeUndefined();
+});
+
 it('counts all children that a rerun repeats', async () => {
   await using t = await JobCalls.start();
   await callMany(t);

@@ -4,7 +4,14 @@ import { type QueueState, topicByNumber } from '../queue-state.ts';
 import { AnswerSearch } from './answered-failures.ts';
 import { hasStepsElsewhere } from './calling-topics.ts';
 import { findNextPosition, hasOpenChildren, isChildOfDeadCall } from './children.ts';
-import { type StepRow, hasMessage, isCallStep, isDeadChild, isOpenStep } from './flow-rows.ts';
+import {
+  type StepRow,
+  hasMessage,
+  isCallStep,
+  isDeadChild,
+  isOpenStep,
+  isUnrelatedCall,
+} from './flow-rows.ts';
 import type { Read } from './flows-view.ts';
 import type { StepId } from './flows.ts';
 import { hasRelatedTasks } from './related-tasks.ts';
@@ -36,6 +43,8 @@ function isCancellingSince({ flows, at: now }: QueueState, at: number): boolean 
 }
 
 function needsChildren(step: StepRow): boolean {
+  // The handler has already received the failures of these children, and has not thrown them.
+  if (isUnrelatedCall(step)) return false;
   const { phase } = step.durable ?? {};
   return isCallStep(step) && (phase === 'pending' || phase === 'running' || phase === 'failed');
 }
