@@ -116,11 +116,13 @@ describe('the parent of removed children', () => {
   it('is named before its dead children are deleted, and by its redrive afterward', async () => {
     const { topic, children, id } = await createFanOut(true);
     const sentence = `1 parent job in "${topic}" will fail again`;
-    expect((await run(`dead purge ${children}`)).err).toContain(`${sentence} after a redrive`);
+    expect((await run(`dead purge ${children}`)).err).toContain(
+      `${sentence} after a redrive, unless`,
+    );
     await run(`dead purge ${children} --yes`);
     for (const flag of ['--dry-run', '--yes'])
       expect((await run(`dead redrive ${topic} ${id} ${flag}`)).err).toContain(
-        `${sentence}, because a redrive does not bring back deleted children.`,
+        `${sentence}, unless the handler deals with the failure of a child. Only a rerun`,
       );
   });
 

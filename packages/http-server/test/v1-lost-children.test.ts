@@ -173,6 +173,7 @@ describe.each([
     await using t = await startDead();
     await t.ok('POST', PURGE, {});
     expect(await t.get(`${JOB}/diagnosis`)).toMatchObject({
+      advice: expect.stringContaining('If the handler deals with that failure, redrive the job.'),
       command: `rrmq dead redrive orders 1-1 --from-step ${fromStep} --dry-run`,
     });
     const rerun = { ids: ['1-1'], fromStep };

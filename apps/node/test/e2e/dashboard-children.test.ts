@@ -122,7 +122,7 @@ withBrowser('The children of a job in a browser', () => {
     await visit(job.view);
     await tab.sees('A redrive does not bring that child back.');
     await tab.press('Redrive');
-    await dialogSays('1 parent job in "films" will fail again, because a redrive does not');
+    await dialogSays('1 parent job in "films" will fail again, unless the handler deals');
     await expectAccessible();
   });
 

@@ -49,16 +49,21 @@ const WORDS = [
   ['redriven', 'child job', 'redrives', 'redrove'],
 ] as const;
 
+/** Only the next run of a handler shows whether it catches a failure. */
+const UNLESS = 'unless the handler deals with the failure of a child.';
+
 /** A parent fails only when it next runs, so a result reads like a preview. */
 const PARENT_WORDS = [
-  ['failingParents', 'will fail, unless the handler deals with the failure of a child.'],
+  ['failingParents', 'will fail', ''],
   [
     'strandedParents',
-    'will fail again after a redrive, because a redrive does not bring back deleted children.',
+    'will fail again after a redrive',
+    ' A redrive does not bring back deleted children.',
   ],
   [
     'failingAgain',
-    'will fail again, because a redrive does not bring back deleted children. Only a rerun from their step does, and it repeats all children of that step.',
+    'will fail again',
+    ' Only a rerun from its step brings back a deleted child, and it repeats all children of that step.',
   ],
 ] as const;
 
@@ -79,10 +84,11 @@ export function describeCascade(
     const verb = { preview: present, bound: `${present} up to`, result: past, results: past };
     if (jobs !== '') sentences.push(`This also ${verb[tense]} ${jobs}.`);
   }
-  for (const [effect, outcome] of PARENT_WORDS) {
+  for (const [effect, outcome, note] of PARENT_WORDS) {
     const jobs = listJobs(cascade, effect, 'parent job');
     const isBound = tense === 'bound' || tense === 'results';
-    if (jobs !== '') sentences.push(`${isBound ? 'Up to ' : ''}${jobs} ${outcome}`);
+    if (jobs !== '')
+      sentences.push(`${isBound ? 'Up to ' : ''}${jobs} ${outcome}, ${UNLESS}${note}`);
   }
   if (cascadeIncomplete)
     sentences.push(
