@@ -192,6 +192,19 @@ it('does not strand a parent that has died of an unrelated error after a step wi
   expect(await preview(t, 'POST', PURGE, { state: 'dead' })).toBeUndefined();
 });
 
+it('advises a rerun for a parent that has lost a child and is in a dead-letter topic', async () => {
+  await using t = await JobCalls.start({ deadLetterTo: { topic: 'failed' } });
+  await callMany(t);
+  await t.ok('POST', PURGE, {});
+  await settle(t);
+  await t.fail();
+  await settle(t);
+  expect(await t.get(`${JOB}/diagnosis`)).toMatchObject({
+    summary: expect.stringContaining('dead-letter topic "failed", and a child of its step "all"'),
+    command: 'rrmq dead redrive orders 1-1 --from-step all --dry-run',
+  });
+});
+
 it('counts all children that a rerun repeats', async () => {
   await using t = await JobCalls.start();
   await callMany(t);
