@@ -132,6 +132,14 @@ describe('the parent of removed children', () => {
       'This repeats 3 child jobs, including 2 that have already completed. To repeat only the dead children, redrive without --from-step.',
     );
   });
+
+  it('is not advised to redrive without --from-step once a child is gone', async () => {
+    const { topic, children, id } = await createFanOut(true);
+    await run(`dead purge ${children} --yes`);
+    const { err } = await run(`dead redrive ${topic} ${id} --from-step page --dry-run`);
+    expect(err).toContain('This repeats 3 child jobs, including 2 that have already completed.');
+    expect(err).not.toContain('without --from-step');
+  });
 });
 
 it('changes nothing if a value is empty', async () => {

@@ -408,6 +408,10 @@ export const forgottenStepsField = [
               childCountsSchema.exactOptional(),
               'The children of a `call` or `calls` step. The job publishes all of them again, including the completed ones.',
             ],
+            hasLostChild: [
+              z.literal(true).exactOptional(),
+              'Present if the step has failed with a deleted child, which only a rerun brings back.',
+            ],
           }),
         ),
       }),

@@ -15,5 +15,6 @@ export function describeRepeatedChildren(
   const jobs = `${total.toLocaleString('en-US')} child job${total === 1 ? '' : 's'}`;
   const done = `${completed.toLocaleString('en-US')} that ${completed === 1 ? 'has' : 'have'} already completed`;
   const text = `This repeats ${jobs}${completed === 0 ? '' : `, including ${done}`}.`;
-  return completed > 0 && sum('failed') > 0 ? `${text} ${alternative}` : text;
+  const hasAlternative = sum('failed') > 0 && !steps.some(({ hasLostChild }) => hasLostChild);
+  return completed > 0 && hasAlternative ? `${text} ${alternative}` : text;
 }
