@@ -173,10 +173,35 @@ describe.each([
     await using t = await startDead();
     await t.ok('POST', PURGE, {});
     expect(await t.get(`${JOB}/diagnosis`)).toMatchObject({
+      advice: expect.stringContaining('If the handler deals with that failure, redrive the job.'),
       command: `rrmq dead redrive orders 1-1 --from-step ${fromStep} --dry-run`,
     });
     const rerun = { ids: ['1-1'], fromStep };
     expect(await preview(t, 'POST', 'topics/orders/dead/redrive', rerun)).toBeUndefined();
+  });
+});
+
+it('does not strand a parent that has died of an unrelated error after a step with settle', async () => {
+  await using t = await JobCalls.start();
+  await callMany(t, { settle: true });
+  await finishChildren(t);
+  const token = await t.lease('orders');
+  await t.record(token, [{ ...CALLS, error: { name: 'Error', message: 'Down' }, unrelated: true }]);
+  await t.settle('reject', token);
+  expect((await listSteps(t)).steps[0]?.phase).toBe('failed');
+  expect(await preview(t, 'POST', PURGE, { state: 'dead' })).toBeUndefined();
+});
+
+it('advises a rerun for a parent that has lost a child and is in a dead-letter topic', async () => {
+  await using t = await JobCalls.start({ deadLetterTo: { topic: 'failed' } });
+  await callMany(t);
+  await t.ok('POST', PURGE, {});
+  await settle(t);
+  await t.fail();
+  await settle(t);
+  expect(await t.get(`${JOB}/diagnosis`)).toMatchObject({
+    summary: expect.stringContaining('dead-letter topic "failed", and a child of its step "all"'),
+    command: 'rrmq dead redrive orders 1-1 --from-step all --dry-run',
   });
 });
 
