@@ -127,6 +127,18 @@ describe('the problem of a conflict', () => {
     expect([...counts, await count()]).toEqual([0, 1, 1, 1, 0]);
   });
 
+  it('has a sibling filter that selects a failing step before hundreds of parallel ones', async () => {
+    await using t = await JobCalls.start();
+    const failing = { name: 'ship', kind: 'run', error: { message: 'Jam' }, retryInMs: RETRY_MS };
+    const others = Array.from({ length: 240 }, (_, i) => ({
+      name: `s${i}`,
+      kind: 'run',
+      result: i,
+    }));
+    await t.record(await leaseNew(t), [failing, ...others], SUSPEND);
+    expect(await t.get('count?state=all&waitsFor=rrmq:retry')).toMatchObject({ count: 1 });
+  });
+
   it('is the only one while its job blocks a key, and while it is leased', async () => {
     await using t = await JobCalls.start({ alerts: { maxUnattendedMs: null } });
     await suspend(t, MISSING, { key: 'a' });

@@ -65,8 +65,10 @@ function hasConflict(flows: Flows, flow: number): boolean {
   return findOpenConflict(flows, flow, topic) !== undefined;
 }
 
-/** Unlike `findRetryingStep`, this also finds a retry that is due or running. It reads the latest steps only. */
-function hasFailingStep(flows: Flows, flow: number): boolean {
+/** Unlike `findRetryingStep`, this also finds a retry that is due or running, but only among the latest steps. */
+function hasFailingStep(state: QueueState, peeked: PeekedMessage, flow: number): boolean {
+  if (findRetryingStep(state, peeked) !== undefined) return true;
+  const { flows } = state;
   const last = (flows.find(flow)?.size ?? 0) - 1;
   for (let position = last; position > Math.max(last - LISTED_READS_MAX, 0); position--) {
     const { kind, phase, error } = flows.step({ flow, position })?.durable ?? {};
@@ -82,7 +84,7 @@ export function waitsFor(state: QueueState, peeked: PeekedMessage, name: string)
   const { ownFlow: flow = 0, waitingFor = 0 } = peeked;
   const isLive = flow !== 0 && peeked.state !== 'dead' && peeked.state !== 'completed';
   if (name === ANY_CONFLICT_STEP) return isLive && hasConflict(flows, flow);
-  if (name === ANY_FAILING_STEP) return isLive && hasFailingStep(flows, flow);
+  if (name === ANY_FAILING_STEP) return isLive && hasFailingStep(state, peeked, flow);
   const row = flow === 0 || waitingFor === 0 ? undefined : flows.find(flow);
   if (row?.job?.isSuspended !== true)
     return [...findOpenSteps(state, peeked)].some(([, step]) => step.name === name);
