@@ -239,6 +239,18 @@ describe.each([
     expect(await selectAll(t, await listEnded(t))).toEqual([{ outage: 2 }, { outage: 2 }]);
   });
 
+  it('leaves out a job that dies of its error right after its end, in the same minute', async () => {
+    await using t = await start();
+    await run(t, 20, 'outage', REFUSED);
+    await pass(t, 15 * SECOND_MS);
+    await run(t, 300);
+    await pass(t, 5 * SECOND_MS);
+    expect((await list(t)).problems).toEqual([]);
+    await run(t, 1, 'later', REFUSED);
+    await pass(t, 5 * SECOND_MS);
+    expect(await selectAll(t, await listEnded(t))).toEqual([{ outage: 20 }, { outage: 20 }]);
+  });
+
   it('does not take in a later outage when its jobs die again', async () => {
     await using t = await start();
     await t.ok('PATCH', 'topics/orders', { alerts: { maxDeadShare: null } });

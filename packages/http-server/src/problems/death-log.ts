@@ -55,6 +55,8 @@ export class DeathLog {
   #periods: readonly DeathPeriod[] = [];
   #state = '';
   #neededSince = Infinity;
+  /** The log time at which an outage of the topic last ended. */
+  #endedAt = Infinity;
   /** Changes whenever the results of this log may have changed. */
   version = 0;
 
@@ -65,6 +67,11 @@ export class DeathLog {
   /** Whether every death until the latest `read` has been tallied. */
   get isComplete(): boolean {
     return this.#passes.length === 0;
+  }
+
+  /** Keeps the deaths after the end of an outage out of the tallies of its last minute. */
+  noteEnd(at: number): void {
+    this.#endedAt = at;
   }
 
   /** Returns the start of the streak of deaths that was under way at `at`, or else `at`. */
@@ -152,13 +159,14 @@ export class DeathLog {
     const { attributes, job, sequence } = peeked.message;
     const name = attributes.find(([attribute]) => attribute === 'name')?.[1];
     const minute = this.#tallies.size < TALLIES_MAX ? Math.floor(at / MINUTE_MS) : undefined;
+    const time = `${minute} ${at >= this.#endedAt ? this.#endedAt : ''}`;
     const described = { cause: findCause(peeked, queue).pattern, name, holder };
     const hasRoom =
-      this.#tallies.size < 2 * TALLIES_MAX || this.#tallies.has(toKey(described, minute));
+      this.#tallies.size < 2 * TALLIES_MAX || this.#tallies.has(toKey(described, time));
     const group = hasRoom ? described : { cause: undefined, name: undefined, holder };
     const original = job?.links?.original?.sequence ?? sequence;
     const jobs = { lowestJob: original, highestJob: original };
-    this.#merge(toKey(group, minute), { ...group, ...jobs, count: 1, firstAt: at, lastAt: at });
+    this.#merge(toKey(group, time), { ...group, ...jobs, count: 1, firstAt: at, lastAt: at });
   }
 
   #merge(key: string, added: DeathTally): void {
@@ -178,5 +186,5 @@ export class DeathLog {
 
 const toKey = (
   { cause, name, holder }: Pick<DeathTally, 'cause' | 'name' | 'holder'>,
-  time: number | string | undefined,
+  time: string,
 ): string => JSON.stringify([time, holder, name, cause]);
