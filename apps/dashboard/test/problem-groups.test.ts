@@ -126,7 +126,11 @@ it('offers a redrive only for the problems that advise one', () => {
 });
 
 it('does not say that a redrive leaves out errors that another problem of its entry adds', () => {
-  const note = { code: 'other-errors', text: 'The redrive leaves out 4 jobs.' } as const;
+  const note = {
+    code: 'recover',
+    remark: 'other-errors',
+    text: 'The redrive leaves out 4 jobs.',
+  } as const;
   const jobs = { topic: 'a', state: 'dead', since: at(1) } as const;
   const narrow = create('x', [1], { adviceItems: [note], jobs: { ...jobs, cause: 'Refused' } });
   const mergeWith = (filter: object) =>

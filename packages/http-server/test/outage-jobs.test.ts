@@ -285,7 +285,7 @@ describe.each([
     await t.ok('DELETE', 'topics/orders');
     await t.ok('PUT', 'topics/orders', {});
     await pass(t, MINUTE_MS);
-    const deleted = { adviceItems: [{ code: 'topic-deleted' }] };
+    const deleted = { adviceItems: [{ code: 'recover', remark: 'topic-deleted' }] };
     const ended = await listEnded(t);
     expect(ended).toMatchObject([deleted, deleted]);
     expect(JSON.stringify(ended)).not.toMatch(/"(?:action|command|jobs)"/);

@@ -161,8 +161,8 @@ function Unfinished({ states }: { states: readonly State[] }) {
 
 function findState(problems: Group, work: TopicWork | undefined): State {
   const redrives = listRedrives(problems);
-  const codes = problems.flatMap(({ adviceItems }) => adviceItems.map(({ code }) => code));
-  if (redrives.length === 0) return codes.includes('topic-deleted') ? 'deleted' : 'trivial';
+  const remarks = problems.flatMap(({ adviceItems }) => adviceItems.map(({ remark }) => remark));
+  if (redrives.length === 0) return remarks.includes('topic-deleted') ? 'deleted' : 'trivial';
   if (work?.isDeleted) return 'deleted';
   const selected = sumSelected(work, redrives);
   if (selected === undefined) return 'counting';

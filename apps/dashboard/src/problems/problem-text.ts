@@ -17,8 +17,8 @@ export function formatLimit({ threshold }: Problem): string | undefined {
   return (setting.kind === 'fraction' ? percentText : formatSpan)(threshold.limit);
 }
 
-const dependsOnStart = ({ code }: AdviceItem): boolean =>
-  code === 'outage-start' || code === 'missed-start' || code === 'other-errors';
+const dependsOnStart = ({ code, remark }: AdviceItem): boolean =>
+  code === 'outage-start' || code === 'missed-start' || remark === 'other-errors';
 
 /** Returns the advice of a problem. Its count of jobs that are left out is wrong if the entry redrives more errors. */
 function listAdvice({ adviceItems, jobs }: Problem, problems: readonly Problem[]): AdviceItem[] {
@@ -26,7 +26,7 @@ function listAdvice({ adviceItems, jobs }: Problem, problems: readonly Problem[]
   const addsErrors = ({ action, jobs: other }: Problem): boolean =>
     action === 'redrive' && !other?.cause?.split('\n').every((cause) => own?.includes(cause));
   const isWidened = own !== undefined && problems.some(addsErrors);
-  return adviceItems.filter(({ code }) => !isWidened || code !== 'other-errors');
+  return adviceItems.filter(({ remark }) => !isWidened || remark !== 'other-errors');
 }
 
 /** Returns each item of advice once. Of those that depend on the start of a redrive, the earliest is kept. */
@@ -38,7 +38,10 @@ export function mergeAdvice(problems: readonly Problem[]): AdviceItem[] {
   const items = problems
     .flatMap((each) => listAdvice(each, problems))
     .map(
-      (item) => (dependsOnStart(item) && byStart.find(({ code }) => code === item.code)) || item,
+      (item) =>
+        (dependsOnStart(item) &&
+          byStart.find(({ code, remark }) => code === item.code && remark === item.remark)) ||
+        item,
     );
   return dropRepeats(items, ({ text }) => text);
 }
@@ -53,4 +56,4 @@ export const isCaveat = ({ code }: AdviceItem): boolean =>
 
 /** Returns whether advice says that a redrive may not select exactly the jobs of its outage. */
 export const limitsRedrive = (item: AdviceItem): boolean =>
-  isCaveat(item) || item.code === 'other-errors';
+  isCaveat(item) || item.remark === 'other-errors';

@@ -49,10 +49,16 @@ interface Definition {
   readonly entries?: object;
 }
 
-const { kind, action } = v1Endpoints.listProblems.replies[200].shape.problems.element.shape;
+const problem = v1Endpoints.listProblems.replies[200].shape.problems.element.shape;
+const advice = problem.adviceItems.element.shape;
 
 /** The enums to which later releases can add values. One new value must not fail a whole response. */
-const OPEN_ENUMS = new Set<Schema>([kind, action.unwrap()]);
+const OPEN_ENUMS = new Set<Schema>([
+  problem.kind,
+  problem.action.unwrap(),
+  advice.code,
+  advice.remark.unwrap(),
+]);
 
 /**
  * Converts a response schema. Bounds and custom rules are left to the node.

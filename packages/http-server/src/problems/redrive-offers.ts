@@ -31,12 +31,14 @@ export function describeOffer(
   const caveats: AdviceItem[] = [];
   if (jobs.causes === undefined)
     caveats.push({
-      code: 'other-errors',
+      code: 'recover',
+      remark: 'other-errors',
       text: 'The outage has too many errors or deaths to list its causes, so the redrive includes every job that died in its period.',
     });
   else if (leftOut > 0)
     caveats.push({
-      code: 'other-errors',
+      code: 'recover',
+      remark: 'other-errors',
       text: `The redrive leaves out ${formatCount(leftOut, 'job')} that died of other errors at about the same time.`,
     });
   if (outage.mayStartEarlier)
