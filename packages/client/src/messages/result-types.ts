@@ -113,8 +113,11 @@ export function restoreTypes({ result, resultTypes }: ResultFields): unknown {
     const restorer = restorers.get(position++);
     let value = json;
     if (Array.isArray(json)) value = json.map(restore);
-    else if (typeof json === 'object' && json !== null)
-      value = Object.fromEntries(Object.entries(json).map(([key, each]) => [key, restore(each)]));
+    else if (typeof json === 'object' && json !== null) {
+      // The copy owns each key, so even `__proto__` is assigned as data.
+      const copy: Record<string, unknown> = (value = { ...json });
+      for (const key of Object.keys(copy)) copy[key] = restore(copy[key]);
+    }
     return restorer === undefined ? value : restorer(value as never);
   };
   return restore(result);

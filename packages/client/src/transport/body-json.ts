@@ -186,7 +186,12 @@ export function encodeJson(name: string, value: unknown, rules?: JsonRules): str
     const json = encodeWithIntegers(value, rules?.convert === undefined);
     if (json !== undefined) return json;
   }
-  const paths = new Map<unknown, string>();
+  // Only an error needs a path, and building one for each value would take most of the time.
+  const places = new Map<unknown, [holder: object, key: string]>();
+  const pathOf = (holder: object, key: string): string => {
+    const place = places.get(holder);
+    return place ? pathOf(...place) + stepTo(holder, key) : name;
+  };
   // `JSON.stringify` calls the replacer for a parent before its children, with `this` set to the containing object.
   function checked(
     this: Readonly<Record<string, unknown>>,
@@ -195,18 +200,20 @@ export function encodeJson(name: string, value: unknown, rules?: JsonRules): str
   ): unknown {
     const given = this[key];
     const serialized = rules?.convert ? rules.convert(this, given, replaced) : replaced;
-    const holder = paths.get(this);
     // In a patch, `maxFailures: null` would restore a default that is not unlimited.
     if (serialized === Infinity && rules?.unlimitedFields?.has(key) === true)
       return key === 'maxFailures' ? 'unlimited' : null;
-    const path = holder === undefined ? name : holder + stepTo(this, key);
     if (rules?.refusesBuffers === true && isBinary(given) && serialized === replaced)
-      throw notJson(`${path} is binary data. Encode it as base64`);
-    const isRequired = holder === undefined || (rules?.refusesUndefined && Array.isArray(this));
-    if (serialized === undefined && !isRequired) return undefined;
+      throw notJson(`${pathOf(this, key)} is binary data. Encode it as base64`);
+    if (
+      serialized === undefined &&
+      places.has(this) &&
+      !(rules?.refusesUndefined && Array.isArray(this))
+    )
+      return undefined;
     const loss = describeLoss(given, serialized);
-    if (loss !== undefined) throw notJson(`${path} is ${loss}`);
-    if (typeof serialized === 'object' && serialized !== null) paths.set(serialized, path);
+    if (loss !== undefined) throw notJson(`${pathOf(this, key)} is ${loss}`);
+    if (typeof serialized === 'object' && serialized !== null) places.set(serialized, [this, key]);
     return serialized;
   }
   try {
