@@ -12,7 +12,11 @@ Json = dict[str, Any]
 
 JSON_SCALARS = frozenset({str, int, float, bool, type(None)})
 
-_TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[][{},:]')
+_STRING = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"')
+_TOKEN = re.compile(_STRING.pattern + rb"|[][{},:]")
+# Turns each bracket into the signed byte 1 or -1, so that no Python code runs for each token.
+_DEPTH_CHANGES = bytes.maketrans(b"[{]}", b"\x01\x01\xff\xff")
+_NOT_BRACKETS = bytes(set(range(256)) - set(b"[{]}"))
 _USER_FIELDS = (b'"body"', b'"result"', b'"progress"', b'"data"')
 
 
@@ -48,8 +52,8 @@ def is_plain(value: Any) -> bool:
 
 def check_depth(data: bytes, depth_max: int) -> None:
     if data.count(b"[") + data.count(b"{") > depth_max:
-        changes = ((each[0] in b"[{") - (each[0] in b"]}") for each in _TOKEN.finditer(data))
-        if max(accumulate(changes)) > depth_max:
+        changes = _STRING.sub(b"", data).translate(_DEPTH_CHANGES, _NOT_BRACKETS)
+        if max(accumulate(memoryview(changes).cast("b")), default=0) > depth_max:
             raise ValueError(f"The value is nested more than {depth_max} levels deep. Flatten it.")
 
 
