@@ -20,6 +20,7 @@ from cluster import TIMEOUT
 from pydantic import BaseModel, ConfigDict, Field, SecretStr, field_serializer, field_validator
 
 import rrmq
+from rrmq._common.json import check_depth
 from rrmq._common.schema import Schema, to_json
 from rrmq._messages.result_reader import read_result
 from rrmq._messages.result_writer import encode_result
@@ -431,3 +432,32 @@ def test_a_schema_and_a_flow_get_the_types(client: rrmq.Client, target: rrmq.Top
     assert typed.publish_and_wait({}, timeout=TIMEOUT) == {"price": PRICE}
     outcome = run_handler(lambda job: repr(job.dependencies()), dependencies={"a": {1: PRICE}})
     assert outcome.result == repr({"a": {1: PRICE}})
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        Decimal("-1E+3"),
+        Decimal("NaN"),
+        uuid.UUID(int=7),
+        date(1, 1, 1),
+        time(1, 2, 3, 4, PARIS),
+        time(1, tzinfo=timezone.utc),
+        datetime(2030, 1, 1),
+        datetime(2030, 10, 27, 2, 30, tzinfo=PARIS, fold=1),
+        datetime(2030, 1, 1, microsecond=5, tzinfo=timezone(timedelta(seconds=-61))),
+    ],
+    ids=repr,
+)
+def test_a_standard_class_is_recorded_as_if_its_text_had_been_tried(value):
+    rows = [{"id": 1, "value": value, "last": value}]
+    assert encode_result(rows) == encode_result(rows, json.loads(to_json(rows)))
+
+
+def test_only_brackets_outside_of_strings_count_toward_the_depth():
+    text = '[{"\\' * 2000
+    assert json.loads(encode_result(text).data) == text
+    assert json.loads(encode_result([{text: [text]}] * 2).data) == [{text: [text]}] * 2
+    check_depth(b'[["]]"],{"a":[]}]', 3)
+    with pytest.raises(ValueError, match="more than 3 levels deep"):
+        check_depth(b'["]]",["}}",{"a":[]}]]', 3)

@@ -68,6 +68,15 @@ TEXT_TYPES: dict[str, tuple[type, Callable[[str], Any]]] = {
     "utf8": (bytes, str.encode),
 }
 
+# The text of these exact classes always restores its value, so it needs no trial. That of a subclass may not.
+_TEXT_FORMS: dict[type, Callable[[Any], str]] = {
+    Decimal: str,
+    UUID: str,
+    datetime: datetime.isoformat,
+    date: date.isoformat,
+    time: time.isoformat,
+}
+
 
 class EncodedResult(NamedTuple):
     data: bytes = b"null"
@@ -111,10 +120,14 @@ def _name_text_type(value: object, form: object) -> str | None:
                 parsed = parse(form)
                 # `==` is false for NaN, for a time with a named zone, and in the hour in which clocks change.
                 if str(parsed) == str(value) or parsed == value:
-                    zone = getattr(getattr(value, "tzinfo", None), "key", None)
-                    return f"{name}:{zone}" if isinstance(zone, str) else name
+                    return _add_zone_name(name, value)
             break
     return None
+
+
+def _add_zone_name(name: str, value: object) -> str:
+    zone = getattr(getattr(value, "tzinfo", None), "key", None)
+    return f"{name}:{zone}" if isinstance(zone, str) else name
 
 
 def _name_sequence(value: object) -> str | None:
@@ -167,6 +180,9 @@ class _Writer:
         if kind in JSON_SCALARS:
             self._position += 1
             return value
+        if to_text := _TEXT_FORMS.get(kind):
+            self._take(_add_zone_name(kind.__name__, value))
+            return to_text(value)
         if kind is Missing:
             raise ContainsMissing(value)
         if isinstance(value, Enum):
@@ -294,6 +310,10 @@ class _Writer:
         self._take(name)
         form = {}
         for key, each in items.items():
+            if type(key) is str and type(each) in JSON_SCALARS:
+                self._position += 2
+                form[key] = each
+                continue
             if not isinstance(key, str):
                 self._take("key")
             self.convert(key)
