@@ -11,10 +11,11 @@ import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import { CHUNK_PAIRS } from './chunk-pairs.ts';
 import type { Pair, Setting } from './pair.ts';
 import { PROGRAM_PAIRS } from './program-pairs.ts';
+import { RESULT_PAIRS } from './result-pairs.ts';
 import { SDK_PAIRS } from './sdk-pairs.ts';
 import { SLOT_PAIRS } from './slot-pairs.ts';
 
-const PAIRS = { ...SDK_PAIRS, ...SLOT_PAIRS, ...CHUNK_PAIRS, ...PROGRAM_PAIRS };
+const PAIRS = { ...SDK_PAIRS, ...SLOT_PAIRS, ...CHUNK_PAIRS, ...PROGRAM_PAIRS, ...RESULT_PAIRS };
 const SIZES = ['small', 'large'] as const;
 
 export const FEATURES_FLAGS = {
