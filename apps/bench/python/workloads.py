@@ -12,7 +12,8 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from importlib.metadata import version
 from pathlib import Path
 from typing import Any
@@ -29,6 +30,8 @@ IS_SUPERVISED = __name__ != "__main__"
 processes = multiprocessing.get_context("fork")
 handled = processes.Value("i", 0)
 times: list[float] = []
+# This module is the URLconf of the Django project, whose worker imports it to find the task.
+urlpatterns: list[object] = []
 
 
 def read_cpu_seconds() -> float:
@@ -86,10 +89,10 @@ class RrmqAsyncio:
 
 
 class RrmqTasks:
-    def __init__(self) -> None:
+    def __init__(self, function: Callable[[object], object] = count) -> None:
         import rrmq
 
-        self.task = rrmq.connect(URL).topic(TOPIC).task(name="count")(count)
+        self.task = rrmq.connect(URL).topic(TOPIC).task(name="count")(function)
 
     def publish(self, bodies: Iterator[object]) -> None:
         for body in bodies:
@@ -105,6 +108,30 @@ class RrmqCommand(RrmqTasks):
     def consume(self) -> None:
         os.chdir(Path(__file__).parent)
         os.execv(sys.executable, [sys.executable, "-m", "rrmq", "workloads"])
+
+
+class RrmqDjango:
+    def __init__(self, function: Callable[[object], object] = count) -> None:
+        os.environ["DJANGO_SETTINGS_MODULE"] = "django_settings"
+        import django
+        from django.tasks import task
+
+        if not IS_SUPERVISED:
+            django.setup()
+        # The worker imports this module under its own name.
+        function.__module__ = "workloads"
+        self.task = task(queue_name=TOPIC)(function)
+
+    def publish(self, bodies: Iterator[object]) -> None:
+        from django.db import transaction
+
+        with transaction.atomic():
+            for body in bodies:
+                self.task.enqueue(body)
+
+    def consume(self) -> None:
+        os.chdir(Path(__file__).parent)
+        os.execv(sys.executable, [sys.executable, "-m", "django", "rrmq_worker"])
 
 
 class Celery:
@@ -166,6 +193,9 @@ LIBRARIES: dict[str, Any] = {
     "rrmq-asyncio": RrmqAsyncio,
     "rrmq-tasks": RrmqTasks,
     "rrmq-command": RrmqCommand,
+    "rrmq-async-tasks": partial(RrmqCommand, count_async),
+    "rrmq-django": RrmqDjango,
+    "rrmq-async-django": partial(RrmqDjango, count_async),
     "celery": Celery,
     "dramatiq": Dramatiq,
 }
@@ -203,7 +233,7 @@ def publish_backlog() -> None:
 
 
 if IS_SUPERVISED:
-    RrmqTasks()
+    LIBRARIES[LIBRARY]()
 else:
     if WORKLOAD == "trickle":
         processes.Process(target=lambda: finish(LIBRARIES[LIBRARY]().publish(trickle())), daemon=True).start()

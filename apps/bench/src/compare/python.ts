@@ -16,12 +16,14 @@ import { TOPICS } from './system.ts';
 const PEERS = ['celery', 'dramatiq'] as const;
 const HANDLERS = ['rrmq-threads', 'rrmq-asyncio'] as const;
 const LIBRARIES = [...HANDLERS, 'rrmq-tasks', ...PEERS] as const;
+/** These run in a worker command, as in production. */
+const COMMANDS = ['rrmq-command', 'rrmq-async-tasks', 'rrmq-django', 'rrmq-async-django'] as const;
 
 /** The workloads of `python/workloads.py`, with their libraries. */
 const WORKLOADS = {
   publish: LIBRARIES,
   trickle: LIBRARIES,
-  drain: [...HANDLERS, 'rrmq-tasks', 'rrmq-command', ...PEERS],
+  drain: [...HANDLERS, 'rrmq-tasks', ...COMMANDS, ...PEERS],
 } as const;
 type Workload = keyof typeof WORKLOADS;
 
@@ -102,7 +104,9 @@ interface Measured {
 async function measure(run: Run, python: string, settings: readonly string[]): Promise<Measured> {
   const script = join(PACKAGE_DIRECTORY, 'python/workloads.py');
   const env = { ...PYTHON_ENV, BENCH_SETTINGS: JSON.stringify(settings) };
-  const running = promisify(execFile)(python, [script], { env, timeout: ROUND_MS_MAX });
+  // Django logs two lines for each task.
+  const options = { env, timeout: ROUND_MS_MAX, maxBuffer: Infinity };
+  const running = promisify(execFile)(python, [script], options);
   run.defer(() => running.child.kill());
   const { stdout } = await running;
   // Celery prints a line when it stops.
