@@ -103,6 +103,33 @@ def test_a_task_that_loses_its_loop_runs_again_without_a_failure(jobs: rrmq.Topi
     assert jobs.wait_for(receipt.id, timeout=TIMEOUT) == [1, "rrmq-tasks"]
 
 
+def test_canceling_every_task_of_the_shared_loop_releases_the_job_each_time(jobs: rrmq.Topic) -> None:
+    attempts: list[int] = []
+
+    @jobs.task(name="work")
+    async def work() -> list[int]:
+        attempts.append(work.job.attempt)
+        if len(attempts) < 3:
+            for each in asyncio.all_tasks():
+                each.cancel()
+            await asyncio.sleep(TIMEOUT)
+        return attempts
+
+    rrmq.start_tasks()
+    assert jobs.wait_for(work.enqueue().id, timeout=TIMEOUT) == [1, 1, 1]
+
+
+@pytest.mark.anyio
+async def test_a_finished_task_leaves_nothing_on_the_applications_loop(jobs: rrmq.Topic) -> None:
+    @jobs.task(name="work")
+    async def work() -> None: ...
+
+    before = asyncio.all_tasks()
+    rrmq.start_tasks()
+    await finish(jobs, await work.aenqueue())
+    assert asyncio.all_tasks() <= before
+
+
 @pytest.mark.anyio
 async def test_a_loop_that_blocks_in_run_leaves_its_tasks_to_the_shared_loop(jobs: rrmq.Topic) -> None:
     @jobs.task(name="work")

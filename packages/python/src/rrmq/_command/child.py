@@ -35,7 +35,7 @@ from .._platform.pool_main import repeat_in_pools
 from .._platform.process import exit_now
 from .._platform.service_stop import service_stop
 from .._platform.signals import stop_on_signals
-from .._tasks.loops import JobExecutor, ping_task_loops, wait_for_cleanup
+from .._tasks.loops import claim_loop, ping_task_loops, wait_for_cleanup
 from .leases import describe_client
 from .protocol import (
     BEAT_SECONDS,
@@ -322,7 +322,7 @@ class Child(Observer[Consumer]):
             self._reloader.watch_failure(error)
 
     async def _serve(self, started: object) -> int:
-        asyncio.get_running_loop().set_default_executor(JobExecutor())
+        claim_loop(asyncio.get_running_loop())
         try:
             self._check(await started if inspect.isawaitable(started) else started)
         except (Exception, SystemExit) as failure:

@@ -7,9 +7,10 @@ import threading
 from collections.abc import Awaitable, Callable, Container
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
-from contextvars import ContextVar, copy_context
+from contextvars import Context, ContextVar, copy_context
 from functools import partial
 from queue import Empty
+from threading import current_thread, main_thread
 from time import monotonic
 from typing import Any, NoReturn, ParamSpec, TypeVar
 
@@ -37,6 +38,8 @@ _shared_loops: dict[tuple[int, int], Loop] = {}
 _calls: set["_Call"] = set()
 # A loop holds only weak references to its tasks.
 _tasks: set[asyncio.Task[None]] = set()
+# The loops that belong to the SDK, each with the sentinel that its calls share.
+_own_loops: dict[Loop, "_Sentinel | None"] = {}
 
 
 class JobExecutor(ThreadPoolExecutor):
@@ -61,11 +64,17 @@ def find_running_loop() -> Loop | None:
         return None
 
 
+def claim_loop(loop: Loop) -> None:
+    """Prepares a loop that belongs to the SDK instead of the application."""
+    loop.set_default_executor(JobExecutor())
+    _own_loops[loop] = None
+
+
 def get_shared_loop(number: int = 0) -> Loop:
     """Returns the SDK's loop for async tasks. They share it, because a connection pool works on only one."""
     if (key := (os.getpid(), number)) not in _shared_loops:
         if _shared_loops.setdefault(key, loop := asyncio.new_event_loop()) is loop:
-            loop.set_default_executor(JobExecutor())
+            claim_loop(loop)
             threading.Thread(target=_keep_running, args=[loop], name=THREAD_NAME, daemon=True).start()
         else:
             loop.close()
@@ -101,21 +110,52 @@ async def wait_for_cleanup(seconds: float, hung: Container[object]) -> None:
         await asyncio.sleep(REVIEW_SECONDS)
 
 
-class _Outcome(Future[object]):
-    """Hands its exception over once. Keeping it would form a cycle with the frames in its traceback."""
+class _Outcome:
+    """Hands its exception over once. Keeping it would form a cycle with the frames in its traceback.
+
+    A `Future`, with its locks and callbacks, would cost as much as the rest of a short async task.
+    """
 
     def __init__(self) -> None:
-        super().__init__()
+        self.is_done = False
+        self._value: object = None
         self._errors: list[BaseException] = []
 
-    def fail(self, error: BaseException) -> None:
-        self._errors.append(error)
-        self.set_result(None)
+    def set(self, value: object, error: BaseException | None = None) -> None:
+        self._value = value
+        if error is not None:
+            self._errors.append(error)
+        self.is_done = True
 
     def take(self) -> object:
         if self._errors:
             raise self._errors.pop()
-        return self.result()
+        return self._value
+
+
+class _Sentinel:
+    """An idle task that tells a shutdown, which cancels every task, from the work's own `CancelledError`."""
+
+    def __init__(self, loop: Loop) -> None:
+        # Canceling the task cancels this future at once, before any task of the loop resumes.
+        self.waiter: asyncio.Future[None] = loop.create_future()
+        # The task can outlast a job, so it must not keep that job's context.
+        Context().run(self._start, loop)
+
+    def _start(self, loop: Loop) -> None:
+        _tasks.add(task := loop.create_task(self._wait()))
+        task.add_done_callback(_tasks.discard)
+        # A task that is canceled before its first step never awaits the future.
+        task.add_done_callback(lambda _: self.waiter.cancel())
+
+    async def _wait(self) -> None:
+        try:
+            await self.waiter
+        except asyncio.CancelledError:
+            for call in _calls.copy():
+                if call.sentinel is self:
+                    call.note_shutdown()
+            raise
 
 
 class _Call:
@@ -127,26 +167,43 @@ class _Call:
         self.outcome = _Outcome()
         # The functions that the work needs the thread to call. `None` follows the outcome.
         self.inbox: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
-        self.outcome.add_done_callback(lambda _: self.inbox.put(None))
+        self.sentinel: _Sentinel | None = None
+        self.is_withdrawn = False
+        self.has_started = False
         self.has_returned = False
         self._work = work
         self._context = copy_context()
+        self._claim = threading.Lock()
+
+    def claim(self) -> bool:
+        """Returns true only once: for the loop that starts the call, or for the thread that withdraws it."""
+        return self._claim.acquire(blocking=False)
 
     def start(self) -> None:
-        _tasks.add(task := self.loop.create_task(self._supervise()))
-        task.add_done_callback(_tasks.discard)
+        loop = self.loop
+        sentinel = _own_loops.get(loop)
+        if sentinel is None or sentinel.waiter.done():
+            sentinel = _Sentinel(loop)
+            if loop in _own_loops:
+                _own_loops[loop] = sentinel
+        self.sentinel = sentinel
+        loop.create_task(self._perform_in_task(sentinel))
 
-    async def _supervise(self) -> None:
-        """Tells a shutdown of the loop, which cancels every task, from the work's own `CancelledError`."""
+    async def _perform_in_task(self, sentinel: _Sentinel) -> None:
+        task: Any = asyncio.current_task()
+        _tasks.add(task)
         try:
-            await asyncio.wait([asyncio.create_task(self.perform())])
-        except asyncio.CancelledError:
-            self._note_shutdown()
-            raise
+            await self.perform()
+        finally:
+            _tasks.discard(task)
+            # No task of the SDK may stay behind on the application's loop.
+            if self.loop not in _own_loops and not (sentinel.waiter.done() or self.loop.is_closed()):
+                sentinel.waiter.set_result(None)
 
     async def perform(self) -> None:
-        if not self.outcome.set_running_or_notify_cancel():
+        if not self.claim():
             return
+        self.has_started = True
         # The task of an async middleware lacks the variables that the thread has set in the meantime.
         adopt_context(self._context)
         _loop_call.set(self)
@@ -154,34 +211,36 @@ class _Call:
         owner, outer_task = self.owner, self.owner.task if self.owner else None
         if owner:
             owner.task = asyncio.current_task()
+        value, error = None, None
         try:
             value = await self._work()
         except GeneratorExit:
             raise
-        except BaseException as error:
-            self.loop.call_soon(self._end, None, error)
-            if isinstance(error, KeyboardInterrupt) and threading.current_thread() is threading.main_thread():
-                self._note_shutdown()
-                raise
-        else:
-            # The supervisor may get its own cancellation later in this turn of the loop.
-            self.loop.call_soon(self._end, value, None)
+        except BaseException as raised:
+            error = raised
         finally:
             self.has_returned = True
             if owner:
                 owner.task = outer_task
+        is_exiting = isinstance(error, KeyboardInterrupt) and current_thread() is main_thread()
+        if is_exiting or (self.sentinel and self.sentinel.waiter.cancelled()):
+            self.note_shutdown()
+        self.end(value, error)
+        try:
+            if error is not None and is_exiting:
+                raise error
+        finally:
+            del value, error  # The traceback refers to this frame.
 
-    def _note_shutdown(self) -> None:
+    def note_shutdown(self) -> None:
         """Releases the job. A second cancellation would cut its `finally` blocks short."""
-        if self.owner and self.outcome.running():
+        if self.owner and self.has_started and not self.outcome.is_done:
             self.owner.signal.on_interrupt = None
             self.owner.signal.interrupt()
 
-    def _end(self, value: object, error: BaseException | None) -> None:
-        if error is None:
-            self.outcome.set_result(value)
-        else:
-            self.outcome.fail(error)
+    def end(self, value: object, error: BaseException | None) -> None:
+        self.outcome.set(value, error)
+        self.inbox.put(None)
 
 
 _loop_call: ContextVar[_Call] = ContextVar("loop_call")
@@ -207,25 +266,26 @@ async def call_in_job_thread(function: Callable[[], object]) -> object:
         adopt_context(copy_context())
         _waiting_task.set((call, inbox))
         try:
-            outcome.set_result(function())
+            outcome.set(function())
         except BaseException as error:
-            outcome.fail(error)
+            outcome.set(None, error)
         post(call.loop, inbox.put_nowait, None)
 
     call.inbox.put(partial(copy_context().run, run))
     cancellation = None
-    while not outcome.done() and call in _calls:
+    while not outcome.is_done and call in _calls:
         try:
             nested = await inbox.get()
         except asyncio.CancelledError as error:
             cancellation = error
             continue
         if nested and not cancellation:
+            nested.sentinel = call.sentinel
             await nested.perform()
             _loop_call.set(call)
-        elif nested and cancellation and nested.outcome.set_running_or_notify_cancel():
-            nested.outcome.fail(cancellation)
-    if cancellation or not outcome.done():
+        elif nested and cancellation and nested.claim():
+            nested.end(None, cancellation)
+    if cancellation or not outcome.is_done:
         raise cancellation or asyncio.CancelledError
     return outcome.take()
 
@@ -249,7 +309,7 @@ class TaskLoop:
             call = _Call(self._loop, work)
             if self._serve(call, _Call.start):
                 return call.outcome.take()
-            if not call.outcome.cancelled():
+            if not call.is_withdrawn:
                 self._release()
         consumer = current_consumer.get()
         if (
@@ -274,13 +334,16 @@ class TaskLoop:
         try:
             post(call.loop, start, call)
             while True:
-                with suppress(Empty):
+                try:
                     while function := call.inbox.get(timeout=REVIEW_SECONDS):
                         function()
                     return True
+                except Empty:
+                    pass
                 if call.loop is self._loop and self._is_unavailable(call.loop):
-                    return not call.outcome.cancel() and call.outcome.done()
-                if monotonic() > hint_at and not (call.outcome.running() or call.outcome.done()):
+                    call.is_withdrawn = call.claim()
+                    return call.outcome.is_done
+                if monotonic() > hint_at and not (call.has_started or call.outcome.is_done):
                     self._warn_of_blocking()
         finally:
             _calls.remove(call)
