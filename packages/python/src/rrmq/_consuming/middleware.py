@@ -2,8 +2,7 @@
 
 import inspect
 import json
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from typing import Any
 
 from .._handlers.returned import require_finished, resolve
@@ -90,30 +89,32 @@ class _Next:
     """Tracks what one middleware does with its `call_next`."""
 
     def __init__(self, item: Middleware, job: BaseJob[Any]) -> None:
-        self.name = _name(item)
+        self._item = item
         # The result or the exception of the rest of the chain. Its owner clears it to avoid a cycle.
         self.outcome: object = None
         self._job = job
         self._is_called = False
         self._has_ended = False
 
+    @property
+    def name(self) -> str:
+        return _name(self._item)
+
     def note_call(self) -> None:
         if self._is_called:
             raise RuntimeError(f"{self.name} called call_next() twice. To retry, raise rrmq.RetryLater.")
         self._is_called = True
 
-    @contextmanager
-    def running(self) -> Iterator[None]:
-        count = len(self._job._follow_ups)
-        try:
-            yield
-        except BaseException as error:
+    def __enter__(self) -> None:
+        """Surrounds the rest of the chain. A generator would cost a measurable share of a short job."""
+        self._follow_up_count = len(self._job._follow_ups)
+
+    def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:
+        self._has_ended = True
+        if error is not None:
             self.outcome = error
             # Failed work publishes nothing, even if the middleware goes on to ack the job.
-            del self._job._follow_ups[count:]
-            raise
-        finally:
-            self._has_ended = True
+            del self._job._follow_ups[self._follow_up_count :]
 
     def conclude(self, value: object) -> object:
         """Returns the result or the exception of a middleware that has returned `value`."""
@@ -137,7 +138,7 @@ def call_handler(middleware: Sequence[Middleware], handler: Handler, job: BaseJo
 
     def call_next() -> object:
         rest.note_call()
-        with rest.running():
+        with rest:
             rest.outcome = call_handler(middleware[1:], handler, job)
         return rest.outcome
 
@@ -158,7 +159,7 @@ async def call_handler_async(middleware: Sequence[Middleware], handler: Handler,
     async def run_rest() -> object:
         # A task that the middleware did not await must not start the handler of a failed job.
         if not has_returned:
-            with rest.running():
+            with rest:
                 rest.outcome = await call_handler_async(middleware[1:], handler, job)
         return rest.outcome
 

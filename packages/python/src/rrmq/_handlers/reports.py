@@ -3,7 +3,7 @@
 import logging
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import Context, copy_context
 from time import monotonic
 from typing import Any
@@ -44,15 +44,24 @@ def identify(delivery: Delivery, topic: str) -> str:
     return describe_job(delivery.id, delivery.name, topic)
 
 
-@contextmanager
-def observing(delivery: Delivery, topic: str) -> Iterator[None]:
+class _Observer:
+    """It surrounds every handler, where a generator would cost a measurable share of a short job."""
+
+    def __init__(self, delivery: Delivery, topic: str) -> None:
+        self._delivery = delivery
+        self._topic = topic
+
+    def __enter__(self) -> None:
+        tag_events(self._delivery, self._topic)
+        _start_attempt(self._delivery, self._topic)
+
+    def __exit__(self, *_: object) -> None:
+        _end_attempt(self._delivery, self._topic)
+
+
+def observing(delivery: Delivery, topic: str) -> AbstractContextManager[None]:
     """Surrounds an attempt. The caller must have a context of its own."""
-    tag_events(delivery, topic)
-    _start_attempt(delivery, topic)
-    try:
-        yield
-    finally:
-        _end_attempt(delivery, topic)
+    return _Observer(delivery, topic)
 
 
 @contextmanager

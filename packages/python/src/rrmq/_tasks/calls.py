@@ -37,12 +37,17 @@ class Declaration(NamedTuple):
 
 
 def check_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> None:
-    # A decorator can supply arguments, so the function that it wraps does not count.
-    signature = recall_signature(task.target, follow_wrapped=False)
     try:
-        signature.bind(*([None] if task.takes_context else []), *args, **kwargs)
+        _check_shape(task.target, len(args) + bool(task.takes_context), *kwargs)
     except TypeError as error:
         raise TypeError(f"The task {task.name} cannot take these arguments: {error}.") from None
+
+
+@lru_cache(maxsize=1024)
+def _check_shape(target: Callable[..., Any], count: int, *names: str) -> None:
+    """Raises `TypeError` unless the target takes this many positional arguments and these keywords."""
+    # A decorator can supply arguments, so the function that it wraps does not count.
+    recall_signature(target, follow_wrapped=False).bind(*[None] * count, **dict.fromkeys(names))
 
 
 def name_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Json:
@@ -83,8 +88,6 @@ def _name_positions(signature: inspect.Signature, args: Sequence[Any]) -> Json:
 def parse_body(body: object) -> Json:
     """Returns the fields of a body, all of which are optional. Raises `ValueError` if it is invalid."""
     fields = {} if body is None else body
-    if not isinstance(fields, dict) or any(
-        type(fields[name]) is not _BODY_TYPES.get(name) for name in fields
-    ):
+    if not isinstance(fields, dict) or [*map(type, fields.values())] != [*map(_BODY_TYPES.get, fields)]:
         raise ValueError('The body of a task must have the form {"args": [...], "kwargs": {...}}.')
     return {"args": [], "kwargs": {}, **fields}

@@ -1,8 +1,7 @@
-"""Middleware that lends each job the cache clients of an earlier job, and with them their connections."""
+"""Lends each job the cache clients of an earlier job, and with them their connections."""
 
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 
 from django.core.cache import BaseCache, caches
 
@@ -11,34 +10,25 @@ from django.core.cache import BaseCache, caches
 _idle: deque[dict[str, BaseCache]] = deque()
 
 
-@contextmanager
-def _borrowing() -> Iterator[None]:
-    settings = caches.settings
-    try:
-        clients = _idle.pop()
-    except IndexError:
-        clients = {}
-        for alias in settings:
-            # An invalid cache must fail only the jobs that use it.
-            with suppress(Exception):
-                clients[alias] = caches.create_connection(alias)
-    for alias, client in clients.items():
-        caches[alias] = client
-    try:
-        yield
-    finally:
-        if caches.settings is settings:
-            _idle.append(clients)
+class BorrowedCaches:
+    """Surrounds a job, which must have a context of its own."""
 
+    def __enter__(self) -> None:
+        self._settings = caches.settings
+        try:
+            self._clients = _idle.pop()
+        except IndexError:
+            self._clients = {}
+            for alias in self._settings:
+                # An invalid cache must fail only the jobs that use it.
+                with suppress(Exception):
+                    self._clients[alias] = caches.create_connection(alias)
+        for alias, client in self._clients.items():
+            caches[alias] = client
 
-def lend_caches(_job: object, call_next: Callable[[], object]) -> object:
-    with _borrowing():
-        return call_next()
-
-
-async def lend_caches_async(_job: object, call_next: Callable[[], Awaitable[object]]) -> object:
-    with _borrowing():
-        return await call_next()
+    def __exit__(self, *_: object) -> None:
+        if caches.settings is self._settings:
+            _idle.append(self._clients)
 
 
 def forget_caches(setting: str, **_: object) -> None:

@@ -13,29 +13,32 @@ from django.db.transaction import TransactionManagementError
 from .._messages.delivery import current_call
 from .._steps.nested_waits import connection_releaser
 from .._steps.transactions import is_in_transaction
+from ._caches import BorrowedCaches
 from ._sessions import is_replaceable, watch_session
 
 
 def manage_connections(_job: object, call_next: Callable[[], object]) -> object:
-    borrowed = _prepare()
-    connection_releaser.set(_release_idle)
-    try:
-        result = call_next()
-    finally:
-        unfinished = _clean_up(borrowed, may_persist=True)
+    with BorrowedCaches():
+        borrowed = _prepare()
+        connection_releaser.set(_release_idle)
+        try:
+            result = call_next()
+        finally:
+            unfinished = _clean_up(borrowed, may_persist=True)
     _require_committed(unfinished)
     return result
 
 
 async def manage_connections_async(_job: object, call_next: Callable[[], Awaitable[object]]) -> object:
-    # As with an ASGI request, the job's `sync_to_async` calls get one thread, which ends with the job.
-    async with ThreadSensitiveContext():
-        borrowed = await sync_to_async(_prepare)()
-        connection_releaser.set(_release_idle)
-        try:
-            result = await call_next()
-        finally:
-            unfinished = await sync_to_async(_clean_up)(borrowed, may_persist=False)
+    with BorrowedCaches():
+        # As with an ASGI request, the job's `sync_to_async` calls get one thread, which ends with the job.
+        async with ThreadSensitiveContext():
+            borrowed = await sync_to_async(_prepare)()
+            connection_releaser.set(_release_idle)
+            try:
+                result = await call_next()
+            finally:
+                unfinished = await sync_to_async(_clean_up)(borrowed, may_persist=False)
     _require_committed(unfinished)
     return result
 

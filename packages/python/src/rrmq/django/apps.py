@@ -6,7 +6,7 @@ from django.db.backends.signals import connection_created
 
 from .._consuming.middleware import ASYNC_HOST_MIDDLEWARE, HOST_MIDDLEWARE, THREAD_CLEANUPS
 from .._steps.transactions import track_connections
-from ._caches import forget_caches, lend_caches, lend_caches_async
+from ._caches import forget_caches
 from ._connections import close_connections, manage_connections, manage_connections_async, watch_connection
 
 
@@ -17,8 +17,8 @@ class RrmqConfig(AppConfig):
 
 
 # This cannot wait for `ready`, because an earlier app may start a worker in its own `ready` method.
-HOST_MIDDLEWARE.extend((lend_caches, manage_connections))
-ASYNC_HOST_MIDDLEWARE.extend((lend_caches_async, manage_connections_async))
+HOST_MIDDLEWARE.append(manage_connections)
+ASYNC_HOST_MIDDLEWARE.append(manage_connections_async)
 THREAD_CLEANUPS.append(close_connections)
 setting_changed.connect(forget_caches)
 connection_created.connect(watch_connection)

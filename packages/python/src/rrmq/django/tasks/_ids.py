@@ -40,6 +40,8 @@ _FORMS = [
     # The longest job IDs, which follow a restore, leave no room for the secret's last digit.
     re.compile("([0-9]{1,15}-[0-9]{1,15})-([0-9a-f]{31,32})"),
 ]
+_is_secret = re.compile(_SECRET).fullmatch
+_is_commit_id = re.compile(f"{_COMMIT}-{_SECRET}").fullmatch
 # A project without a `SECRET_KEY` must still run its tasks.
 _PROCESS_KEY = secrets.token_hex()
 
@@ -117,10 +119,15 @@ def add_secret(message: Message[Json]) -> None:
         message.options["attributes"] = {**attributes, SECRET_ATTRIBUTE: secrets.token_hex(16)}
 
 
+def create_commit_id() -> str:
+    """Returns the result ID and deduplication ID of a call that waits for a commit and has no unique ID."""
+    return f"{_COMMIT}-{secrets.token_hex(16)}"
+
+
 def assign_early_id(message: Message[Json], topic: str) -> str:
     """Prepares a message that waits for a commit, and returns the ID that its result has until then."""
     if (unique_id := message.options.get("dedup_id")) is None:
-        id = message.options["dedup_id"] = str(ResultId(_COMMIT, secrets.token_hex(16)))
+        id = message.options["dedup_id"] = create_commit_id()
         return id
     location = f"dedup:{unique_id}"
     return str(ResultId(location, _sign_short(topic, location, _list_keys()[0])))
@@ -128,9 +135,9 @@ def assign_early_id(message: Message[Json], topic: str) -> str:
 
 def read_result_id(job_id: str, dedup_id: str | None, attributes: Mapping[str, str]) -> str:
     """Returns the ID of a job's result."""
-    if (early := parse_result_id(dedup_id)) and early.location == _COMMIT:
-        return str(early)
+    if dedup_id and _is_commit_id(dedup_id):
+        return dedup_id
     # Another producer can put any text into the attribute.
-    if not re.fullmatch(_SECRET, secret := attributes.get(SECRET_ATTRIBUTE, "")):
+    if not _is_secret(secret := attributes.get(SECRET_ATTRIBUTE, "")):
         secret = _sign(job_id, _list_keys()[0])
-    return str(ResultId(job_id, secret))[:ID_LENGTH_MAX]
+    return f"{job_id}-{secret}"[:ID_LENGTH_MAX]

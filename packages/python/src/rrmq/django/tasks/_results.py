@@ -49,12 +49,17 @@ class _Attempt(NamedTuple):
     started_at: datetime | None = None
 
 
+# Changes a frozen result, as Django's own backends do.
+set_field = object.__setattr__
+
+
+def to_local(moment: datetime) -> datetime:
+    return moment if settings.USE_TZ else timezone.make_naive(moment, timezone.get_default_timezone())
+
+
 def update(result: AnyResult, **values: object) -> None:
-    """Changes a frozen result, as Django's own backends do."""
     for name, value in values.items():
-        if isinstance(value, datetime) and not settings.USE_TZ:
-            value = timezone.make_naive(value, timezone.get_default_timezone())
-        object.__setattr__(result, name, value)
+        set_field(result, name, to_local(value) if isinstance(value, datetime) else value)
 
 
 def read_enqueued_at(fields: Json) -> datetime:
@@ -66,7 +71,7 @@ def create_result(call: Call, id: str, enqueued_at: datetime | None) -> AnyResul
         task=call.task,
         id=id,
         status=READY,
-        enqueued_at=None,
+        enqueued_at=enqueued_at and to_local(enqueued_at),
         started_at=None,
         last_attempted_at=None,
         finished_at=None,
@@ -78,7 +83,8 @@ def create_result(call: Call, id: str, enqueued_at: datetime | None) -> AnyResul
     )
     # The arguments are already JSON values. Django's way to copy them would take a quarter of a job's time.
     args, kwargs = pickle.loads(pickle.dumps((call.args, call.kwargs)))
-    update(result, enqueued_at=enqueued_at, args=args, kwargs=kwargs)
+    set_field(result, "args", args)
+    set_field(result, "kwargs", kwargs)
     return result
 
 
