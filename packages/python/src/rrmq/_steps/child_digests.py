@@ -14,7 +14,7 @@ from json.encoder import encode_basestring
 from typing import Any
 
 from .._common.contract import CHILD_DIGEST_CHARS
-from .._common.json import Json
+from .._common.json import Json, create_plain_encoder
 from .._common.models import get_output_key
 from .._common.schema import to_json
 
@@ -77,16 +77,16 @@ def _digest(text: str) -> str:
     return _digest_bytes(text.encode(errors="backslashreplace"))
 
 
-_encode_sorted = json.JSONEncoder(
-    separators=(",", ":"), ensure_ascii=False, check_circular=False, sort_keys=True
-).encode
+_encode_sorted = create_plain_encoder(sort_keys=True)
 # Finds a float that JavaScript may format differently, or a character that UTF-16 may sort differently.
 _find_irregular = re.compile(rb"\.0(?![^,\]}])|e[+-]\d+(?![^,\]}])|\xf0|\xf1|\xf2|\xf3|\xf4").search
 
 
 def digest_plain(value: object, data: bytes, *, is_task: bool = False) -> str:
     """Works like `digest_message` for a body, or the arguments of a task, that `encode_plain` has encoded."""
-    if _find_irregular(data):
+    # Most bodies pass these searches, which are much faster than the pattern.
+    may_be_irregular = b".0" in data or b"e+" in data or b"e-" in data or not data.isascii()
+    if may_be_irregular and _find_irregular(data):
         data = _to_canonical(_parse(data.decode())).encode()
     elif b"{" in data:
         data = _encode_sorted(value).encode()
