@@ -60,6 +60,26 @@ def test_consecutive_tasks_of_one_queue_share_a_request(app: App, requests: list
     assert [app.backend.get_result(id).args for id in ids] == [[1], [2], [4], [5], [6]]
 
 
+def flagged(value: object = None, *, flag: bool = False) -> None: ...
+
+
+@pytest.mark.parametrize("value", [1.0, "é\ud83d", {"b": [None], "a": (1, 2)}, {1: b"x"}])
+def test_a_task_in_a_transaction_has_the_job_that_it_has_outside(app: App, value: object) -> None:
+    def enqueue_all() -> None:
+        for priority, failures in ((0, 7), (60, 7), (0, 3)):
+            task(priority=priority)(options(max_failures=failures)(flagged)).enqueue(value, flag=True)
+
+    enqueue_all()
+    with transaction.atomic("orders"):
+        enqueue_all()
+        with pytest.raises(TypeError, match="cannot take these arguments"):
+            task(flagged).enqueue(value, True)  # type: ignore[call-arg]
+    stored = sorted(app.backend.get_topic().peek(), key=lambda each: int(each.id.partition("-")[2]))
+    jobs = [(each.name, each.body, each.priority, each._fields["maxFailures"]) for each in stored]
+    assert jobs[:3] == jobs[3:]
+    assert [job[2:] for job in jobs[3:]] == [(4, 7), (9, 7), (4, 3)]
+
+
 def test_rows_with_their_own_savepoints_share_a_request(app: App, requests: list[int]) -> None:
     with transaction.atomic("orders"):
         for row in range(6):

@@ -134,9 +134,14 @@ def check_message(message: bytes) -> int:
     body = to_json(fields["body"]) if "body" in fields else base64.b64decode(fields["bodyBase64"])
     if problem := _find_problem({**fields, **fields.get("backoff", {})}, body):
         raise RrmqError(f"The message is invalid: {problem}.", "invalid-body")
+    return check_body(body, is_json="body" in fields or fields.get("contentType") == JSON_TYPE)
+
+
+def check_body(body: bytes, *, is_json: bool = True) -> int:
+    """Works like `check_message` for an encoded body without its options."""
     check_size(len(body), BODY_BYTES_MAX)
     try:
-        if "body" in fields or fields.get("contentType") == JSON_TYPE:
+        if is_json:
             check_depth(body, JSON_DEPTH_MAX)
     except ValueError as error:
         raise RrmqError(f"The body is invalid. {error}", "invalid-body") from None

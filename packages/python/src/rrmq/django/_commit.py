@@ -8,6 +8,7 @@ from time import monotonic
 from weakref import WeakKeyDictionary
 
 from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from django.db.backends.base.base import BaseDatabaseWrapper
 from typing_extensions import Never, Unpack
 
 from .._admin.topics import fetch_topic
@@ -28,14 +29,14 @@ RECHECK_SECONDS = 60
 _checked: WeakKeyDictionary[Transport, dict[str, tuple[float, float]]] = WeakKeyDictionary()
 
 
-def list_transactions() -> list[str]:
-    """Returns the aliases of the databases that are in an atomic block."""
-    return [each.alias for each in connections.all(initialized_only=True) if each.in_atomic_block]
+def list_transactions() -> list[BaseDatabaseWrapper]:
+    """Returns the connections that are in an atomic block."""
+    return [each for each in connections.all(initialized_only=True) if each.in_atomic_block]
 
 
-def will_commit(using: str | None) -> bool:
+def will_commit(connection: BaseDatabaseWrapper) -> bool:
     """Returns whether a commit is still to come. The transaction of a `TestCase` is always rolled back."""
-    blocks = transaction.get_connection(using).atomic_blocks
+    blocks = connection.atomic_blocks
     return bool(blocks) and not any(getattr(each, "_from_testcase", False) for each in blocks)
 
 
@@ -44,22 +45,23 @@ def check_database(alias: object) -> None:
         raise ValueError(f"Expected the alias of a database in DATABASES, but got {alias!r}.")
 
 
-def select_databases(task: str, named: str | None) -> list[str]:
+def select_databases(task: str, named: str | None, transactions: list[BaseDatabaseWrapper]) -> list[str]:
     """Returns the databases whose commits a task must wait for. By default, its rows may be in any."""
     if named is not None:
         check_database(named)
         return [named]
-    active = list_transactions()
-    committing = [each for each in active if will_commit(each)]
+    committing = [each.alias for each in transactions if will_commit(each)]
     if len(committing) > 1:
         _warn_once(
             f"The task {task} waits for the transactions on the databases {committing}, and is dropped if "
             "any of them rolls back. To wait for one database, set the backend's option DATABASE, "
             "or call enqueue_on_commit_of(alias, task, ...)."
         )
+    if committing:
+        return committing
+    active = [each.alias for each in transactions]
     # In a `TestCase`, `captureOnCommitCallbacks` watches one database.
-    fallback = active[0] if active and DEFAULT_DB_ALIAS not in active else DEFAULT_DB_ALIAS
-    return committing or [fallback]
+    return [active[0] if active and DEFAULT_DB_ALIAS not in active else DEFAULT_DB_ALIAS]
 
 
 def warn_of_manual_transactions(task: str, named: str | None) -> None:
@@ -167,13 +169,13 @@ def publish_on_commit(
         raise TypeError(f"Expected a topic from get_client().topic(name), but got {type(topic).__name__}.")
     message = topic._codec.encode(body, options)
     size = check_message(message)
-    active = list_transactions()
+    active = [each.alias for each in list_transactions()]
     if using is None and active and DEFAULT_DB_ALIAS not in active:
         raise transaction.TransactionManagementError(
             f'The open transaction is not on the default database. Pass using="{active[0]}" to wait for it.'
         )
     # With `robust`, the caller prefers the commit to the message.
-    if will_commit(using) and not robust:
+    if will_commit(transaction.get_connection(using)) and not robust:
         check_topic(topic, size)
 
     publish = _isolate_dead_duplicate([using], lambda: topic._send([skip_cost_check(message)]))

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields
 from datetime import datetime, timedelta, timezone
-from functools import partial
+from functools import lru_cache, partial
 from itertools import takewhile
 from types import SimpleNamespace
 from typing import Any, ParamSpec, TypeVar, cast
@@ -13,6 +13,7 @@ from django.apps import apps
 from django.conf import settings
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
+from django.db.backends.base.base import BaseDatabaseWrapper
 from django.tasks import DEFAULT_TASK_QUEUE_NAME, Task, TaskResult
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import InvalidTask, TaskResultDoesNotExist
@@ -23,17 +24,17 @@ from typing_extensions import Unpack
 from ..._admin.topics import TopicSettings, encode_settings
 from ..._common.call_shapes import check_options
 from ..._common.durations import parse_timestamp, to_ms
-from ..._common.json import Json
+from ..._common.json import Json, to_plain_json
 from ..._consuming.middleware import check_handler, check_middleware
 from ..._consuming.options import WorkerOptions, with_concurrency
 from ..._consuming.sync_worker import Worker
 from ..._errors import RrmqError
-from ..._messages.codec import Message, TopicCodec
+from ..._messages.codec import Message, TopicCodec, with_body, with_field
 from ..._messages.delivery import find_predecessor
-from ..._messages.validation import check_message
+from ..._messages.validation import check_body, check_message
 from ..._platform.network import run_blocking
 from ..._publishing.producer import BaseTopic
-from ..._sync import Topic
+from ..._sync import Client, Topic
 from ..._tasks.calls import TOPIC_DEFAULTS, check_arguments
 from ..._tasks.running import UNKNOWN_TASK_SECONDS
 from ..._tasks.schedules import Schedulable, TopicSchedules
@@ -51,8 +52,16 @@ from .._commit import (
     will_commit,
 )
 from ._batches import BatchedHook
-from ._calls import Call, parse_call, round_trip
-from ._ids import ID_LENGTH_MAX, QueueTopic, add_secret, assign_early_id, parse_result_id, read_result_id
+from ._calls import Call, find_shared_options, parse_call, round_trip
+from ._ids import (
+    ID_LENGTH_MAX,
+    QueueTopic,
+    add_secret,
+    assign_early_id,
+    create_commit_id,
+    parse_result_id,
+    read_result_id,
+)
 from ._options import to_declaration
 from ._registry import AnyTask, find_task, import_tasks, list_tasks, register
 from ._results import AnyResult, create_result, to_result, update
@@ -70,11 +79,19 @@ _KEYS = dict.fromkeys(
 _uncommitted: WeakValueDictionary[str, Call] = WeakValueDictionary()
 
 
+def _create_topic(client: Client, name: str) -> Topic:
+    return QueueTopic(client, TopicCodec(name, has_tasks=True))
+
+
+# The backend only publishes with these topics, so all of its instances can share them.
+_recall_topic = lru_cache(maxsize=256)(_create_topic)
+
+
 class _Outgoing:
     """A call on its way to the cluster. If it waits for a commit, its caller may already have `result`."""
 
     def __init__(
-        self, call: Call, message: Message[Json], encoded: bytes, result: "AnyResult | None" = None
+        self, call: Call, options: Mapping[str, Any], encoded: bytes, result: "AnyResult | None" = None
     ) -> None:
         self.call = call
         self.result = result
@@ -83,7 +100,7 @@ class _Outgoing:
         self.reply: Json | None = None
         # The error of a batch whose first unpublished call this is.
         self.error: RrmqError | None = None
-        self._options = message.options
+        self._options = options
 
     def confirm(self, reply: Json) -> None:
         """Takes the cluster's reply, and creates or updates the result."""
@@ -150,12 +167,14 @@ class Backend(BaseTaskBackend):
             database = self.options.get("DATABASE")
             if database is not None:
                 check_database(database)
-            if any(database in (None, each) for each in list_transactions()):
-                return cast("TaskResult[P, T]", self._enqueue_on_commit(call, database))
+            transactions = list_transactions()
+            if any(database in (None, each.alias) for each in transactions):
+                return cast("TaskResult[P, T]", self._enqueue_on_commit(call, database, transactions))
             warn_of_manual_transactions(task.module_path, database)
         message = call.to_message()
         add_secret(message)
-        return cast("TaskResult[P, T]", self._publish(_Outgoing(call, message, self._encode(call, message))))
+        outgoing = _Outgoing(call, message.options, self._encode(call, message))
+        return cast("TaskResult[P, T]", self._publish(outgoing))
 
     def get_result(self, result_id: str) -> AnyResult:
         """Returns a result, or raises `TaskResultDoesNotExist` if it has expired or its task was canceled.
@@ -216,7 +235,7 @@ class Backend(BaseTaskBackend):
 
         They do not check the secret part of that ID, so call `get_result` first if a user has sent it.
         """
-        return QueueTopic(get_client(), TopicCodec(self._prefix + queue_name, has_tasks=True))
+        return _create_topic(get_client(), self._prefix + queue_name)
 
     def start_workers(self, queues: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
         """Starts one worker for each of `queues`, or for every queue.
@@ -320,12 +339,15 @@ class Backend(BaseTaskBackend):
         ]
         return [name.removeprefix(self._prefix) for name in names if name.startswith(self._prefix)]
 
+    def _find_topic(self, call: Call) -> Topic:
+        return _recall_topic(get_client(), self._prefix + call.task.queue_name)
+
     def _encode(self, call: Call, message: Message[Json]) -> bytes:
-        return self.get_topic(call.task.queue_name)._codec.encode(message, {})
+        return self._find_topic(call)._codec.encode(message, {})
 
     def _with_topic(self, call: Call, use: Callable[[Topic], T]) -> T:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
-        topic = self.get_topic(call.task.queue_name)
+        topic = self._find_topic(call)
         try:
             return use(topic)
         except RrmqError as error:
@@ -375,35 +397,46 @@ class Backend(BaseTaskBackend):
                 if "deadLetter" not in reply:
                     outgoing.confirm(reply)
 
-    def _enqueue_on_commit(self, call: Call, database: str | None) -> AnyResult:
-        check_arguments(to_declaration(call.task), call.args, call.kwargs)
-        message = call.to_message()
-        result = create_result(call, assign_early_id(message, self._prefix + call.task.queue_name), None)
-        self._publish_on_commit(call, message, database, result)
-        _uncommitted[result.id] = call
+    def _enqueue_on_commit(
+        self, call: Call, database: str | None, transactions: list[BaseDatabaseWrapper]
+    ) -> AnyResult:
+        declaration = to_declaration(call.task)
+        check_arguments(declaration, call.args, call.kwargs)
+        options: Mapping[str, Any]
+        if shared := find_shared_options(call.task, declaration):
+            id, body = create_commit_id(), to_plain_json(call.to_body())
+            options, size = {"dedup_id": id}, check_body(body)
+            encoded = with_field(with_body(shared, body), b"dedupId", b'"%b"' % id.encode())
+        else:
+            message = call.to_message()
+            id = assign_early_id(message, self._prefix + call.task.queue_name)
+            options, encoded = message.options, self._encode(call, message)
+            size = check_message(encoded)
+        result = create_result(call, id, None)
+        self._publish_on_commit(_Outgoing(call, options, encoded, result), size, database, transactions)
+        _uncommitted[id] = call
         return result
 
     def _publish_on_commit(
-        self, call: Call, message: Message[Json], database: str | None, result: "AnyResult | None" = None
+        self, outgoing: _Outgoing, size: int, database: str | None, transactions: list[BaseDatabaseWrapper]
     ) -> None:
-        encoded = self._encode(call, message)
-        databases = select_databases(call.task.module_path, database)
-        size = check_message(encoded)
-        is_deferred = will_commit(databases[0])
+        task = outgoing.call.task
+        databases = select_databases(task.module_path, database, transactions)
+        first = next((each for each in transactions if each.alias == databases[0]), None)
+        is_deferred = first is not None and will_commit(first)
         if is_deferred:
-            self._with_topic(call, lambda topic: check_topic(topic, size))
-        outgoing = _Outgoing(call, message, encoded, result)
-
-        def publish() -> None:
-            _uncommitted.pop(result.id if result else "", None)
-            self._publish(outgoing)
-
+            self._with_topic(outgoing.call, partial(check_topic, size=size))
+        publish = partial(self._publish_committed, outgoing)
         if is_deferred and len(databases) == 1:
             finish = partial(publish_or_log, publish)
-            group = self, call.task.queue_name
-            BatchedHook(group, outgoing, self._publish_batch, finish).register(databases[0])
+            BatchedHook((self, task.queue_name), outgoing, self._publish_batch, finish).register(first)
         else:
             on_commits(databases, publish)
+
+    def _publish_committed(self, outgoing: _Outgoing) -> None:
+        if outgoing.result and outgoing.reply is None:
+            _uncommitted.pop(outgoing.result.id, None)
+        self._publish(outgoing)
 
 
 def _find_function(name: str) -> object:
@@ -443,7 +476,11 @@ def _defer(database: str | None, task: AnyTask, args: Sequence[Any], kwargs: Map
     if isinstance(backend, Backend):
         message = call.to_message()
         add_secret(message)
-        backend._publish_on_commit(call, message, database or backend.options.get("DATABASE"))
+        encoded = backend._encode(call, message)
+        size, database = check_message(encoded), database or backend.options.get("DATABASE")
+        backend._publish_on_commit(
+            _Outgoing(call, message.options, encoded), size, database, list_transactions()
+        )
     else:
-        databases = select_databases(task.module_path, database)
+        databases = select_databases(task.module_path, database, list_transactions())
         on_commits(databases, lambda: backend.enqueue(task, call.args, call.kwargs))

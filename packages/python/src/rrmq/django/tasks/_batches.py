@@ -29,16 +29,15 @@ class BatchedHook(Generic[T]):
         # A call that is rolled back must not stay alive, because `get_result` would find it.
         self._next: ref[BatchedHook[T]] | None = None
 
-    def register(self, database: str) -> None:
-        """Adds the hook to the open transaction."""
-        connection: Any = transaction.get_connection(database)
+    def register(self, connection: Any) -> None:
+        """Adds the hook to the open transaction of a connection."""
         self._savepoints = set(filter(None, connection.savepoint_ids))
         previous = connection.run_on_commit[-1][1] if connection.run_on_commit else None
         if isinstance(previous, BatchedHook) and previous._group == self._group:
             previous._next = ref(self)
             # Its other savepoints have been released.
             previous._savepoints &= self._savepoints
-        transaction.on_commit(self, database)
+        transaction.on_commit(self, connection.alias)
 
     def __call__(self) -> None:
         if not self._is_batched and len(batch := self._list_batch()) > 1:

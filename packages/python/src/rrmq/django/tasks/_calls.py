@@ -11,12 +11,13 @@ from typing import Any
 from django.utils.json import normalize_json
 
 from ..._common.durations import parse_timestamp
-from ..._common.json import Json
+from ..._common.json import Json, is_plain
 from ..._common.schema import to_json
-from ..._messages.codec import Message
+from ..._messages.codec import Message, encode_options, with_body
 from ..._messages.result_writer import encode_result
-from ..._tasks.calls import parse_body
-from ..._tasks.options import resolve_options
+from ..._messages.validation import check_message
+from ..._tasks.calls import Declaration, parse_body
+from ..._tasks.options import has_computed_options, resolve_options
 from ._ids import DEDUP_ID_LENGTH_MAX
 from ._options import to_declaration
 from ._registry import AnyTask
@@ -26,13 +27,17 @@ _PRIORITY_BOUNDS = (-50, -10, -1, 0, 1, 2, 6, 11, 51)
 
 _encode_strictly = json.JSONEncoder(allow_nan=False).encode
 
+# For the name and the priority of a task: its declared options, and their encoded form.
+_shared_options: dict[tuple[str, int], tuple[Json, bytes]] = {}
+
 
 def round_trip(value: object) -> Any:
     """Returns a value as it is after its conversion to JSON, which Django specifies for tasks."""
     if type(value) is dict and not value:
         return {}
+    value = list(value) if type(value) is tuple else value
     try:
-        return json.loads(_encode_strictly(normalize_json(value)))
+        return json.loads(_encode_strictly(value if is_plain(value) else normalize_json(value)))
     except TypeError as error:
         raise TypeError(f"A task's argument or return value is not JSON serializable. {error}") from None
 
@@ -74,15 +79,17 @@ def to_storable(value: object) -> object:
     return json.loads(encode_result(value, to_json_form(value, is_lenient=True)).data)
 
 
-@dataclass(frozen=True)
+@dataclass
 class Call:
     task: AnyTask
     args: list[Any]
     kwargs: Json
 
+    def to_body(self) -> Json:
+        return {"args": self.args, "kwargs": self.kwargs, "priority": int(self.task.priority)}
+
     def to_message(self) -> Message[Json]:
-        task = self.task
-        body = {"args": self.args, "kwargs": self.kwargs, "priority": int(task.priority)}
+        task, body = self.task, self.to_body()
         options = resolve_options(to_declaration(task), self.args, self.kwargs, DEDUP_ID_LENGTH_MAX)
         if isinstance(run_after := task.run_after, timedelta):
             options["delay"] = run_after
@@ -92,6 +99,19 @@ class Call:
             options |= {"delay": None, "deliver_at": run_after.astimezone(timezone.utc)}
         priority = bisect_right(_PRIORITY_BOUNDS, task.priority)
         return Message(body, name=task.module_path, priority=priority, **options)
+
+
+def find_shared_options(task: AnyTask, declaration: Declaration) -> bytes | None:
+    """Returns the encoded and validated options of a task's calls, unless they can differ between calls."""
+    if task.run_after is not None or has_computed_options(declaration):
+        return None
+    key = declaration.name, task.priority
+    declared, encoded = _shared_options.get(key, (None, b""))
+    if declared != declaration.options:
+        encoded = encode_options(Call(task, [], {}).to_message().options)
+        check_message(with_body(encoded, b"null"))
+        _shared_options[key] = declaration.options, encoded
+    return encoded
 
 
 def parse_call(task: AnyTask, body: object, alias: str, queue: str) -> Call:
