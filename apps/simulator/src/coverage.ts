@@ -160,6 +160,7 @@ export const JOB_PATHS = [
   'dependency-removed',
   'failure-cascaded',
   'flow-cancelled',
+  'flow-in-batch',
   'completed-flow-deleted',
   'failed-flow-deleted',
   'run-skipped',

@@ -26,6 +26,7 @@ import {
   withResumes,
 } from './support/some-durable-jobs.ts';
 import { someFilteredFollowUps, someUnattendedTopics } from './support/some-filtered-follow-ups.ts';
+import { someFlowBatches } from './support/some-flow-batches.ts';
 import { someFlowTurnHistories } from './support/some-flow-turns.ts';
 import { someJobSteps } from './support/some-jobs.ts';
 import { someKeyCycleHistories } from './support/some-key-cycles.ts';
@@ -230,6 +231,13 @@ describe('the machine', () => {
       ),
     ],
     ['any history with shared rates and costs', someSharedRates.map((steps) => [RAISE, ...steps])],
+    [
+      'any history with batches of flows',
+      fc.oneof(
+        someFlowBatches.map((steps) => [RAISE, ...steps]),
+        withSmallBudget(someFlowBatches),
+      ),
+    ],
     ['any history with topics of tasks', someTaskTopics.map((steps) => [RAISE, ...steps])],
     [
       'any history with jobs that start by priority within their key',

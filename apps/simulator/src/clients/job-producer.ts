@@ -1,10 +1,13 @@
+import { has } from '@rrmq/contract/features';
 import type { QueueView } from '@rrmq/queue';
-import type { NewStep, PlainCommand } from '@rrmq/queue/internal';
+import type { NewFlow, NewStep, PlainCommand } from '@rrmq/queue/internal';
 import { JOB_TOPICS, supportsJobs } from '../job-topics.ts';
 import { type Client, requireResult } from './client.ts';
 import { JobMessages, type JobPace, repeat } from './job-client.ts';
 
 const FLOW_CHANCE = 0.55;
+const BATCH_CHANCE = 0.25;
+const BATCH_FLOWS_MAX = 3;
 const STEPS_MAX = 6;
 
 /** The producer is this many times slower than a worker, so that most flows finish. */
@@ -31,9 +34,12 @@ export class JobProducer {
     const client = this.#client;
     repeat(client, thinkMs * SLOWDOWN, (view, done) => {
       const isFlow = supportsJobs(view) && client.random.chance(FLOW_CHANCE);
-      const command = isFlow ? this.#flow(view) : this.#publish(view);
+      const command = isFlow ? this.#publishFlows(view) : this.#publish(view);
       client.retry(client.random.chance(0.3) ? client.once(command) : command, (result) => {
         requireResult(command.kind, result, EXPECTED_ERRORS);
+        if (result.ok && result.kind === 'flow-batch-published')
+          for (const each of result.flows)
+            if (each) requireResult('a batched flow', each, EXPECTED_ERRORS);
         client.log('jobs', `${command.kind}: ${result.ok ? 'done' : result.code}`);
         done();
       });
@@ -49,7 +55,17 @@ export class JobProducer {
     return { kind: 'publish', topic: random.pick(JOB_TOPICS), producer: undefined, messages };
   }
 
-  #flow(view: QueueView): PlainCommand {
+  #publishFlows(view: QueueView): PlainCommand {
+    const { random } = this.#client;
+    if (!has(view, 'flowBatches') || !random.chance(BATCH_CHANCE))
+      return { kind: 'publish-flow', ...this.#flow(view) };
+    const flows = Array.from({ length: random.between(2, BATCH_FLOWS_MAX) }, () =>
+      random.chance(0.1) ? undefined : this.#flow(view),
+    );
+    return { kind: 'publish-flow-batch', flows };
+  }
+
+  #flow(view: QueueView): NewFlow {
     const { random } = this.#client;
     const size = random.between(2, STEPS_MAX);
     // A step may depend on a later one, because the order in the command must not matter.
@@ -65,6 +81,6 @@ export class JobProducer {
         message: this.#messages.varied(view),
       };
     });
-    return { kind: 'publish-flow', steps, retentionMs: random.pick([0, 800, 5_000]) };
+    return { steps, retentionMs: random.pick([0, 800, 5_000]) };
   }
 }

@@ -1,5 +1,6 @@
-import { has, newerFeature } from '@rrmq/contract/features';
+import { type Feature, has, newerFeature } from '@rrmq/contract/features';
 import type { ByteReader } from '../bytes/byte-reader.ts';
+import type { ByteSink } from '../bytes/byte-writer.ts';
 import { BOOLEAN, u64From } from '../bytes/layout.ts';
 import { queueCancellation } from '../compat/closed-topics.ts';
 import { cancelMessage } from '../lifecycle/cancellation.ts';
@@ -12,7 +13,7 @@ import type { IncomingMessage } from '../message/incoming-message.ts';
 import { STEP_NAME, messagesFeature } from '../message/job-fields.ts';
 import { readNewMessage, writeNewMessage } from '../message/message-encoding.ts';
 import type { NewMessage } from '../message/message.ts';
-import { type QueueResult, heldByDeadLetter, refused } from '../results/result.ts';
+import { type FlowResult, type QueueResult, heldByDeadLetter, refused } from '../results/result.ts';
 import { TOPIC_NAME } from '../settings/topic-settings.ts';
 import { hasBytes } from '../state/entry-budget.ts';
 import {
@@ -32,8 +33,11 @@ import type { FlowIdentity } from '../views/job-view.ts';
 import { type CommandDefinition, defineCommand, encodeAs } from './definition.ts';
 
 /** Publishes a graph of messages atomically. See `docs/internals/queue-rules.md#flows`. */
-export interface PublishFlow<Message = NewMessage> {
+export interface PublishFlow<Message = NewMessage> extends NewFlow<Message> {
   readonly kind: 'publish-flow';
+}
+
+export interface NewFlow<Message = NewMessage> {
   /** 1 to `MESSAGES_PER_COMMAND_MAX` steps with distinct names, without a cycle. */
   readonly steps: readonly NewStep<Message>[];
   /** How long the flow is kept once none of its messages is live or dead, up to `FLOW_RETENTION_MS_MAX`. */
@@ -55,6 +59,7 @@ export interface NewStep<Message = NewMessage> {
 }
 
 export type DecodedPublishFlow = PublishFlow<IncomingMessage>;
+export type DecodedFlow = NewFlow<IncomingMessage>;
 type DecodedStep = NewStep<IncomingMessage>;
 
 /**
@@ -66,26 +71,30 @@ type DecodedStep = NewStep<IncomingMessage>;
 export const PUBLISH_FLOW: CommandDefinition<PublishFlow, DecodedPublishFlow> = {
   kind: 'publish-flow',
   number: 34,
-  feature: ({ steps, identity }) =>
-    newerFeature(
-      identity ? 'flowIdentity' : 'flows',
-      messagesFeature(steps.map(({ message }) => message)),
-    ),
+  feature: flowFeature,
   effect: 'grows',
-  encode: ({ steps, retentionMs, identity }) =>
-    encodeAs(PUBLISH_FLOW.number, identity ? 1 : 0, (to) => {
-      to.u64(retentionMs).u32(steps.length);
-      for (const { name, topic, after, runAnyway, message } of steps) {
-        POSITIONS.write(to.field(name).field(topic), after);
-        writeNewMessage(to.u8(Number(runAnyway)), message);
-      }
-      if (identity) FLOW_IDENTITY.write(to, identity);
-    }),
-  read: readFlow,
+  encode: (flow) =>
+    encodeAs(PUBLISH_FLOW.number, flow.identity ? 1 : 0, (to) => writeFlow(to, flow)),
+  read: (from, flags) => ({ kind: 'publish-flow', ...readFlow(from, flags) }),
   apply: publishFlow,
 };
 
-function readFlow(from: ByteReader, flags: number): DecodedPublishFlow {
+/** Returns the newest feature that a flow needs. */
+export function flowFeature({ steps, identity }: NewFlow | DecodedFlow): Feature {
+  const messages = steps.map(({ message }) => message);
+  return newerFeature(identity ? 'flowIdentity' : 'flows', messagesFeature(messages));
+}
+
+export function writeFlow(to: ByteSink, { steps, retentionMs, identity }: NewFlow): void {
+  to.u64(retentionMs).u32(steps.length);
+  for (const { name, topic, after, runAnyway, message } of steps) {
+    POSITIONS.write(to.field(name).field(topic), after);
+    writeNewMessage(to.u8(Number(runAnyway)), message);
+  }
+  if (identity) FLOW_IDENTITY.write(to, identity);
+}
+
+export function readFlow(from: ByteReader, flags: number): DecodedFlow {
   const retentionMs = FLOW_RETENTION_MS.read(from);
   const count = from.u32Within(1, MESSAGES_PER_COMMAND_MAX);
   const steps: DecodedStep[] = [];
@@ -100,12 +109,14 @@ function readFlow(from: ByteReader, flags: number): DecodedPublishFlow {
   }
   const identity = flags === 1 && { identity: FLOW_IDENTITY.read(from) };
   if (flags > 1 || from.failed || !isValidGraph(steps)) from.fail();
-  return { kind: 'publish-flow', steps, retentionMs, ...identity };
+  return { steps, retentionMs, ...identity };
 }
 
+export const countDependencies = (steps: readonly Pick<NewStep, 'after'>[]): number =>
+  steps.reduce((sum, { after }) => sum + after.length, 0);
+
 function isValidGraph(steps: readonly DecodedStep[]): boolean {
-  const edges = steps.reduce((sum, { after }) => sum + after.length, 0);
-  if (edges > FLOW_DEPENDENCIES_MAX) return false;
+  if (countDependencies(steps) > FLOW_DEPENDENCIES_MAX) return false;
   if (new Set(steps.map(({ name }) => name)).size < steps.length) return false;
   if (steps.some(({ after }) => new Set(after).size < after.length)) return false;
   // Start the steps in dependency order. A step in a cycle, or with an unknown dependency, never starts.
@@ -134,7 +145,7 @@ function dependentsOf(steps: readonly DecodedStep[]): number[][] {
  * Returns the result for a flow whose dedup ID is reserved. As for a message, that lasts for `dedupMs` and until the
  * flow is done, unless the flow will never complete.
  */
-function findDuplicate(state: QueueState, topic: string, dedupId: string): QueueResult | undefined {
+function findDuplicate(state: QueueState, topic: string, dedupId: string): FlowResult | undefined {
   const { flows, jobIndex, at } = state;
   const [flow = Infinity] = jobIndex.find(flows.record.slot, Term.flowDedupId(topic, dedupId));
   const row = flows.find(flow);
@@ -156,10 +167,10 @@ function findDuplicate(state: QueueState, topic: string, dedupId: string): Queue
   return repeated;
 }
 
-function publishFlow(
+export function publishFlow(
   state: QueueState,
-  { steps, retentionMs, identity }: DecodedPublishFlow,
-): QueueResult {
+  { steps, retentionMs, identity }: DecodedFlow,
+): FlowResult {
   const { name: flowName = steps.at(-1)?.name ?? '', dedupId } = identity ?? {};
   const duplicate =
     dedupId === undefined ? undefined : findDuplicate(state, steps[0]?.topic ?? '', dedupId);

@@ -49,6 +49,7 @@ const OnceFlag = { resultBytes: 1, request: 2, isTraffic: 4 } as const;
 const TRAFFIC_KINDS: ReadonlySet<PlainCommand['kind']> = new Set([
   'publish',
   'publish-flow',
+  'publish-flow-batch',
   'pop',
   'receive',
   'settle',

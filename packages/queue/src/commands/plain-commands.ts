@@ -8,6 +8,7 @@ import { CHANGE_MESSAGE } from './change.ts';
 import { CREATE_TOPIC } from './create-topic.ts';
 import { CommandTable } from './definition.ts';
 import { DELETE_TOPIC } from './delete-topic.ts';
+import { PUBLISH_FLOW_BATCH } from './flow-batch.ts';
 import { CANCEL_FLOW, PUBLISH_FLOW } from './flows.ts';
 import { CANCEL_MOVE, START_MOVE } from './moves.ts';
 import { PAUSE_KEY } from './pause-key.ts';
@@ -57,6 +58,7 @@ export const PLAIN_DEFINITIONS = [
   CHANGE_LEASED,
   REPLAY,
   PUBLISH_FLOW,
+  PUBLISH_FLOW_BATCH,
   CANCEL_FLOW,
   RECORD_STEPS,
   ADD_CHILDREN,

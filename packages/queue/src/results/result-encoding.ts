@@ -18,6 +18,7 @@ import { TOKEN_BYTES } from '../message/lease-token.ts';
 import { readResultMessage, writeResultMessage } from '../message/message-encoding.ts';
 import {
   type Delivery,
+  type FlowResult,
   OUTPUT_STATUSES,
   type QueueResult,
   type Refused,
@@ -68,6 +69,21 @@ const SKIPPED = listOf(
   struct({ position: U32, deadLetter: struct({ topicNumber: U64, sequence: U64 }) }),
 );
 
+const JOB_ID = struct({ topicNumber: U64, sequence: U64 });
+const JOB_IDS = listOf(COUNT, JOB_ID);
+
+/** The index of each outcome is stored on disk, so only append to this list. */
+const FLOW_OUTCOMES = [
+  'flow-published',
+  'flow-repeated',
+  'duplicate-of-dead-letter',
+  'unknown-topic',
+  'paused',
+  'topic-full',
+  'message-too-large',
+] as const;
+const FLOW_OUTCOME = oneOf(FLOW_OUTCOMES);
+
 const COPIED_FIELD: Layout<Buffer> = { ...FIELD, read: (from) => Buffer.from(from.field()) };
 
 /** The results that can be stored under an idempotency key. Their numbers are stored on disk, so never reuse a number. */
@@ -90,9 +106,9 @@ const STORABLE_RESULTS = [
   storable('purged', 10, { topicNumber: U64, purged: U64, goesOn: U64_BOOLEAN }),
   storable('advanced', 11, { steps: U64 }),
   storable('changed', 12, { created: U64_BOOLEAN }),
-  storable('flow-published', 13, {
-    flow: U64,
-    messages: listOf(COUNT, struct({ topicNumber: U64, sequence: U64 })),
+  storable('flow-published', 13, { flow: U64, messages: JOB_IDS }),
+  storable('flow-batch-published', 21, {
+    flows: listOf(COUNT, maybe({ write: writeFlowResult, read: readFlowResult })),
   }),
   storable('flow-cancelled', 14, { cancelled: U64 }),
   storable('response-stored', 15, { response: COPIED_FIELD }),
@@ -144,6 +160,26 @@ export function decodeResult(bytes: Buffer): Success | undefined {
     Object.assign(result, { retains: true });
   }
   return from.complete ? result : undefined;
+}
+
+function writeFlowResult(to: ByteSink, result: FlowResult): void {
+  const name = result.ok ? result.kind : result.code;
+  const outcome = FLOW_OUTCOMES.find((each) => each === name);
+  assert(outcome !== undefined, 'every outcome of a flow must have a stored form');
+  FLOW_OUTCOME.write(to, outcome);
+  if (result.ok) to.u64(result.flow);
+  else if (result.deadLetter) JOB_ID.write(to, result.deadLetter);
+  else to.field(result.topic ?? '');
+  if ('messages' in result) JOB_IDS.write(to, result.messages);
+}
+
+function readFlowResult(from: ByteReader): FlowResult {
+  const kind = FLOW_OUTCOME.read(from);
+  if (kind === 'flow-published')
+    return { ok: true, kind, flow: from.u64(), messages: JOB_IDS.read(from) };
+  if (kind === 'flow-repeated') return { ok: true, kind, flow: from.u64() };
+  if (kind === 'duplicate-of-dead-letter') return heldByDeadLetter(JOB_ID.read(from));
+  return { ok: false, code: kind, topic: from.text() };
 }
 
 /** Added to the stored failure count of a delivery if a crash count follows. */

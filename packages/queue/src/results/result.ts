@@ -14,6 +14,7 @@ export type QueueResult =
   | Published
   | FlowPublished
   | FlowRepeated
+  | FlowBatchPublished
   | FlowCancelled
   | StepsRecorded
   | ChildrenAdded
@@ -87,6 +88,14 @@ interface FlowPublished extends Done<'flow-published'> {
 /** The result of publishing a flow whose dedup ID belongs to an earlier flow. */
 interface FlowRepeated extends Done<'flow-repeated'> {
   readonly flow: number;
+}
+
+/** The outcome of publishing one flow. */
+export type FlowResult = FlowPublished | FlowRepeated | Refused;
+
+interface FlowBatchPublished extends Done<'flow-batch-published'> {
+  /** The outcome for each flow, in command order. It is `undefined` where the command has no flow. */
+  readonly flows: readonly (FlowResult | undefined)[];
 }
 
 interface StepsRecorded extends Done<'steps-recorded'> {

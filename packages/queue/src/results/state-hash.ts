@@ -91,6 +91,7 @@ const ResultCode = {
   clocksSet: 44,
   changed: 45,
   flowPublished: 55,
+  flowBatchPublished: 140,
   flowCancelled: 56,
   responseStored: 60,
   flowRepeated: 61,
@@ -207,6 +208,11 @@ export function hashResult(hash: RunningHash, index: number, result: QueueResult
       return addAll(hash, [ResultCode.flowPublished, result.flow, result.messages.length]);
     case 'flow-repeated':
       return addAll(hash, [ResultCode.flowRepeated, result.flow]);
+    case 'flow-batch-published':
+      addAll(hash, [ResultCode.flowBatchPublished, result.flows.length]);
+      for (const [position, each] of result.flows.entries())
+        if (each !== undefined) hashResult(hash, position, each);
+      return;
     case 'steps-recorded':
       return addAll(hash, [
         ResultCode.stepsRecorded,

@@ -30,6 +30,11 @@ export function commandOf(bytes: Buffer): Command | undefined {
       return { ...decoded, message: asMessage(decoded.message) };
     case 'publish-flow':
       return { ...decoded, steps: decoded.steps.map(withMessage) };
+    case 'publish-flow-batch':
+      return {
+        ...decoded,
+        flows: decoded.flows.map((flow) => flow && { ...flow, steps: flow.steps.map(withMessage) }),
+      };
     case 'add-children':
       return { ...decoded, messages: decoded.messages.map((each) => asMessage(decodedOf(each))) };
     case 'record-steps':

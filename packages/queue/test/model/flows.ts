@@ -1,8 +1,14 @@
 import { has } from '@rrmq/contract/features';
-import type { CancelFlow, PublishFlow } from '../../src/commands/flows.ts';
+import type { PublishFlowBatch } from '../../src/commands/flow-batch.ts';
+import type { CancelFlow, NewFlow } from '../../src/commands/flows.ts';
 import { CHILD_COST, FORGOTTEN_STEP_COST, OUTPUT_BYTES_PER_STEP } from '../../src/limits.ts';
 import { toChildPosition } from '../../src/message/child-positions.ts';
-import { type QueueResult, heldByDeadLetter, refused } from '../../src/results/result.ts';
+import {
+  type FlowResult,
+  type QueueResult,
+  heldByDeadLetter,
+  refused,
+} from '../../src/results/result.ts';
 import { hasRoom, waitForKey } from './admitted-children.ts';
 import { endsRoomWait } from './awaited-room.ts';
 import { charge, deadLetter, hasBudget, mustStop, sizeOf } from './budget.ts';
@@ -43,7 +49,7 @@ import { fireTimer, setClosed } from './step-phases.ts';
 import type { ReferenceTopic } from './topic.ts';
 
 /** Returns the result of publishing a flow with the dedup ID of `flow`, unless that ID is free. */
-function findRepeat(state: ReferenceState, flow: ModelFlow): QueueResult | undefined {
+function findRepeat(state: ReferenceState, flow: ModelFlow): FlowResult | undefined {
   const open = flow.steps.find(isOpen);
   const isInWindow = state.at < flow.reservedUntil;
   const first = state.topics.find(({ name }) => name === [...flow.topics][0]);
@@ -56,7 +62,7 @@ function findRepeat(state: ReferenceState, flow: ModelFlow): QueueResult | undef
   return open || isInWindow ? { ok: true, kind: 'flow-repeated', flow: flow.number } : undefined;
 }
 
-export function publishFlow(state: ReferenceState, command: PublishFlow): QueueResult {
+export function publishFlow(state: ReferenceState, command: NewFlow): FlowResult {
   const { retentionMs, identity } = command;
   const { name: flowName = command.steps.at(-1)?.name ?? '', dedupId } = identity ?? {};
   const known = [...state.flows.values()].findLast(
@@ -107,6 +113,11 @@ export function publishFlow(state: ReferenceState, command: PublishFlow): QueueR
     sequence: held.message.sequence,
   }));
   return { ok: true, kind: 'flow-published', flow: number, messages };
+}
+
+export function publishFlowBatch(state: ReferenceState, { flows }: PublishFlowBatch): QueueResult {
+  const results = flows.map((flow) => flow && publishFlow(state, flow));
+  return { ok: true, kind: 'flow-batch-published', flows: results };
 }
 
 export function cancelFlow(state: ReferenceState, command: CancelFlow): QueueResult {

@@ -42,7 +42,7 @@ import { recordSteps, resumeJob } from './durable-steps.ts';
 import { appendOutput } from './emitting.ts';
 import { runFlowTasks } from './flow-turns.ts';
 import { type StoredFlows, type StoredOutputs, flowsViewOf, outputsViewOf } from './flows-view.ts';
-import { cancelFlow, endStepsOf, publishFlow, releaseTimers } from './flows.ts';
+import { cancelFlow, endStepsOf, publishFlow, publishFlowBatch, releaseTimers } from './flows.ts';
 import { describeJobData, startCounting } from './job-data.ts';
 import { pauseKey, resumeKey } from './key-pauses.ts';
 import { stepOfReview } from './key-review.ts';
@@ -269,6 +269,7 @@ export class ReferenceModel {
     if (command.kind === 'advance-schedules') return advanceSchedules(this.#state, command);
     if (command.kind === 'replan-schedules') return replanSchedules(this.#state, command);
     if (command.kind === 'publish-flow') return publishFlow(this.#state, command);
+    if (command.kind === 'publish-flow-batch') return publishFlowBatch(this.#state, command);
     if (command.kind === 'cancel-flow') return this.#cancelFlow(command);
     if (command.kind === 'subscribe') return subscribe(this.#state, command);
     if (command.kind === 'unsubscribe') return unsubscribe(this.#state, command);

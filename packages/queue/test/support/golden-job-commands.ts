@@ -851,6 +851,27 @@ const version28: Row[] = [
     { kind: 'redrive', topic: 't', skipAnswered: true },
   ],
   [
+    'publish-flow-batch',
+    `01 35 0000 03000000 00
+     01 00 0700000000000000 01000000 01000000 78 01000000 74 00000000 00 00000000 ${CONTENT}
+     01 01 0800000000000000 01000000 01000000 79 01000000 74 00000000 00 00000000 ${CONTENT} 04 01000000 64`,
+    {
+      kind: 'publish-flow-batch',
+      flows: [
+        undefined,
+        {
+          retentionMs: 7,
+          steps: [{ name: 'x', topic: 't', after: [], runAnyway: false, message }],
+        },
+        {
+          retentionMs: 8,
+          steps: [{ name: 'y', topic: 't', after: [], runAnyway: false, message }],
+          identity: { dedupId: 'd' },
+        },
+      ],
+    },
+  ],
+  [
     'accept-changes that skips answered failures',
     '01 34 0200 01000000 74 0200000000000000 01000000 01 0300000000000000 01000000 61 02000000 7b7d 00 00',
     {

@@ -10,6 +10,7 @@ import {
   lastingTopics,
   messagesIn,
   tookEffect,
+  listNewFlows,
 } from './job-entry.ts';
 
 interface Content extends Pick<Message, 'job' | 'dedupId'> {
@@ -93,13 +94,14 @@ export class ArrivalAudit {
         return command.messages.flatMap((message) => this.#publish(entry, command.topic, message));
       case 'settle':
         return this.#followUps(entry);
-      case 'publish-flow': {
-        const flow = result.kind === 'flow-published' ? result.flow : 0;
-        return command.steps.map(({ name, topic, message }, position) => {
-          const job = { ...message.job, step: { flow, position, name } };
-          return { topic, content: { ...message, job }, isOptional: false };
-        });
-      }
+      case 'publish-flow':
+      case 'publish-flow-batch':
+        return listNewFlows(entry).flatMap(({ number: flow, steps }) =>
+          steps.map(({ name, topic, message }, position) => {
+            const job = { ...message.job, step: { flow, position, name } };
+            return { topic, content: { ...message, job }, isOptional: false };
+          }),
+        );
       case 'replay':
         return command.sequences.map((sequence) => {
           const id = messageId(command.topicNumber, sequence);

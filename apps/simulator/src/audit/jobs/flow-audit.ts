@@ -1,7 +1,14 @@
 import type { StepRef } from '@rrmq/queue/internal';
 import type { Coverage } from '../../coverage.ts';
 import type { Ack } from './completion-audit.ts';
-import { type JobEntry, type SeenMessage, fail, isUnfinished, textOf } from './job-entry.ts';
+import {
+  type JobEntry,
+  type SeenMessage,
+  fail,
+  isUnfinished,
+  listNewFlows,
+  textOf,
+} from './job-entry.ts';
 
 /** The state of a step, as derived from the log. */
 interface TrackedStep {
@@ -60,13 +67,12 @@ export class FlowAudit {
   }
 
   applied(entry: JobEntry, acks: readonly Ack[]): void {
-    const { command, result } = entry;
-    if (command.kind === 'publish-flow' && result.ok && result.kind === 'flow-published') {
-      const steps = command.steps.map(({ name, after, runAnyway, message }): TrackedStep => {
+    for (const { number, steps: given, retentionMs } of listNewFlows(entry)) {
+      const steps = given.map(({ name, after, runAnyway, message }): TrackedStep => {
         return { ...NEW_STEP, name, after, runAnyway, delayMs: message.delayMs ?? 0 };
       });
-      const { flow: number } = result;
-      this.#flows.set(number, { number, steps, retentionMs: command.retentionMs });
+      this.#flows.set(number, { number, steps, retentionMs });
+      if (entry.command.kind === 'publish-flow-batch') this.#coverage.add('flow-in-batch');
     }
     for (const ack of acks) this.#completed(entry, ack);
     const messages = this.#messagesByStep(entry);

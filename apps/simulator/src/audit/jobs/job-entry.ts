@@ -6,6 +6,7 @@ import {
   messageId,
 } from '@rrmq/queue';
 import type {
+  DecodedFlow,
   DecodedPlainCommand,
   DecodedSettlement,
   PeekedMessage,
@@ -116,4 +117,18 @@ export const textOf = (json: Buffer | undefined): string | undefined => json?.to
 
 export function fail({ now }: JobEntry, what: string): never {
   throw new InvariantViolated(`entry ${now.index}: ${what}`);
+}
+
+/** Returns the flows that an entry has published, with their numbers. */
+export function listNewFlows({
+  command,
+  result,
+}: JobEntry): (DecodedFlow & { readonly number: number })[] {
+  const isBatch = result.ok && result.kind === 'flow-batch-published';
+  if (command.kind !== 'publish-flow' && command.kind !== 'publish-flow-batch') return [];
+  const flows = command.kind === 'publish-flow' ? [command] : command.flows;
+  return flows.flatMap((flow, at) => {
+    const own = isBatch ? result.flows[at] : result;
+    return flow && own?.ok && own.kind === 'flow-published' ? { ...flow, number: own.flow } : [];
+  });
 }
