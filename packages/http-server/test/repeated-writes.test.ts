@@ -48,6 +48,7 @@ const KEYED: Partial<Record<V1EndpointName, readonly Request[]>> = {
   startMove: [move],
   cancelMove: [move, ['DELETE', `${ORDERS}/moves`]],
   publishFlow: [['POST', '/v1/flows', flow]],
+  publishFlowBatch: [['POST', '/v1/flows/batch', { flows: [flow, flow] }]],
   cancelFlow: [
     ['POST', '/v1/flows', flow],
     ['DELETE', '/v1/flows/flow-1'],

@@ -32,6 +32,7 @@ export const FAST_ROUTES: readonly V1EndpointName[] = [
   'listSteps',
   'getFlow',
   'publishFlow',
+  'publishFlowBatch',
   'getDependencies',
   'getFlowStep',
   'cancelFlow',

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { problemSchema } from '../errors/problems.ts';
 import type { V1Endpoint } from '../http/endpoint.ts';
 import { callChildrenField, childCountsSchema } from '../schemas/child-counts.ts';
 import {
@@ -13,6 +14,7 @@ import {
   wholeNumber,
 } from '../schemas/fields.ts';
 import {
+  FLOWS_PER_BATCH_MAX,
   FLOW_DEPENDENCIES_MAX,
   FLOW_RETENTION_MS_DEFAULT,
   FLOW_RETENTION_MS_MAX,
@@ -80,6 +82,17 @@ export const publishFlowBodySchema = strictObject({
 });
 
 export type PublishFlowBody = z.infer<typeof publishFlowBodySchema>;
+
+/** `POST /v1/flows/batch`. The server validates each flow separately, so that an invalid one fails alone. */
+const flowBatchSchema = strictObject({
+  flows: [
+    z
+      .array(z.unknown(), 'must be an array of flows')
+      .min(1, 'must not be empty')
+      .max(FLOWS_PER_BATCH_MAX, `must have at most ${FLOWS_PER_BATCH_MAX} flows`),
+    'The flows, each as the body of a request that publishes one flow.',
+  ],
+});
 
 const flowId = [anyString, 'Flow ID, such as `flow-12`.'] as const;
 
@@ -260,6 +273,43 @@ export const flowEndpoints = {
           ],
         },
         answer: { id: 'flow-1', messages: [total, mail] },
+      },
+    ],
+  },
+  publishFlowBatch: {
+    method: 'POST',
+    path: '/v1/flows/batch',
+    title: 'Publish several flows',
+    summary: 'Combines several requests to [publish a flow](#publish-a-flow) into one.',
+    notes:
+      "The flows are published in request order, and each one succeeds or fails independently. Together, they must stay within one flow's limits on steps, dependencies and inherited attributes. A repeated request returns the first outcome of every flow, so publish a refused flow again with a new idempotency key.",
+    access: 'publish',
+    answeredBy: 'leader',
+    parameters: ['idempotencyKey', 'traceParent', 'traceState', 'timeoutMs'],
+    body: flowBatchSchema,
+    replies: {
+      200: object({
+        flows: [
+          z.array(
+            object({
+              published: [
+                flowPublishedSchema.exactOptional(),
+                'The response, if the flow succeeded.',
+              ],
+              error: [problemSchema.exactOptional(), 'The error, if the flow failed.'],
+            }),
+          ),
+          'One item per flow, in request order.',
+        ],
+      }),
+    },
+    errors: ['member-outdated', 'restoring', 'disk-full'],
+    examples: [
+      {
+        body: {
+          flows: [{ messages: [{ name: 'total', topic: 'invoices', body: { order: 4713 } }] }],
+        },
+        answer: { flows: [{ published: { id: 'flow-3', messages: [{ ...total, id: '3-8' }] } }] },
       },
     ],
   },

@@ -203,6 +203,8 @@ export {
   CONFLICT_WAIT_HOURS,
   RANKS_PER_ORDER,
   reducedBatchSize,
+  FLOWS_PER_BATCH_MAX,
+  FLOW_DEPENDENCIES_MAX,
 } from '../schemas/limits.ts';
 export {
   type OptionContext,

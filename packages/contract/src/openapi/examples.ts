@@ -150,6 +150,7 @@ const sequence: readonly (string | Step)[] = [
   },
   'addChildren',
   'listChildren',
+  'publishFlowBatch',
   { operation: 'deleteTopic', params: INVOICES },
   'subscribe',
   'listSubscriptions',

@@ -200,6 +200,9 @@ export const COMPLETED_MS_MAX = 315_360_000_000;
 export const STEP_NAME_BYTES_MAX = 128;
 /** Maximum total number of `after` entries in a flow. */
 export const FLOW_DEPENDENCIES_MAX = 10_000;
+
+/** Maximum number of flows that one request can publish. */
+export const FLOWS_PER_BATCH_MAX = 100;
 /** Default time that a flow is kept after its last message is gone (24 hours). */
 export const FLOW_RETENTION_MS_DEFAULT = 86_400_000;
 /** Maximum value of a flow's `retentionMs` (one year). */

@@ -30,20 +30,21 @@ const STEPS = shapeOf({
   }),
 });
 
-/** The shape of the request body of each endpoint that stores results or progress. */
+/** The shape of the request body of each endpoint that stores results, progress or nested message bodies. */
 export const settleShapes: Readonly<Record<string, Shape>> = {
   ack: shapeOf(ACK),
   progress: shapeOf({ progress: 'kept' }),
   settle: shapeOf(SETTLE),
   recordSteps: STEPS,
   recordStepBatch: shapeOf({ jobs: STEPS }),
+  publishFlowBatch: shapeOf({ flows: shapeOf({ messages: shapeOf({ body: 'kept' }) }) }),
   appendOutput: shapeOf({ jobs: shapeOf({ events: shapeOf({ value: 'kept' }) }) }),
   sendSignal: shapeOf({ payload: 'kept' }),
   receive: shapeOf({ settle: shapeOf(SETTLE) }),
 };
 
 /** Matches every request that has a kept value, even if its property name is written with escapes. */
-const MAY_KEEP = /result|progress|publish|payload|steps|events|\\u/;
+const MAY_KEEP = /result|progress|publish|payload|steps|events|flows|\\u/;
 
 /** Parses a request that settles deliveries. Results, progress and message bodies become `JsonBytes`. */
 export function parseSettle(bytes: Buffer, shape: Shape, ends?: KnownEnds): ParsedJson {

@@ -8,6 +8,7 @@ import {
   headers,
   v1Parameters,
 } from '@rrmq/contract';
+import { parseBody } from '@rrmq/contract/internal';
 import type { Content } from '../json/content.ts';
 import { isObject, parseJson, stripBom } from '../json/parse-json.ts';
 import { quote } from '../replies/error-text.ts';
@@ -63,8 +64,17 @@ export function decodeEmptyBody(row: V1Endpoint, bytes: Buffer): Content | Error
   return invalidBody(`This endpoint does not accept a request body${found}. ${advice}`);
 }
 
+/** Validates JSON like `parseBody`, and also rejects any field that the schema would drop. */
+export const parseKnownFields: typeof parseBody = (schema, value) => {
+  const parsed = parseBody(schema, value);
+  const dropped = parsed.ok ? findDroppedField(value, parsed.value) : undefined;
+  return dropped === undefined
+    ? parsed
+    : { ok: false, text: `the body has an unknown field: ${quote(dropped)}` };
+};
+
 /** Returns the path of a field that a schema dropped from `given` while it produced `parsed`. */
-export function findDroppedField(given: unknown, parsed: unknown): string | undefined {
+function findDroppedField(given: unknown, parsed: unknown): string | undefined {
   if (given === parsed || !isObject(given) || !isObject(parsed)) return undefined;
   for (const name of Object.keys(given)) {
     if (!Object.hasOwn(parsed, name)) return name;

@@ -9,8 +9,9 @@ import {
   v1Endpoints,
   v1Parameters,
 } from '@rrmq/contract';
-import { type ParsedBody, parseBody, repeatRuleOf } from '@rrmq/contract/internal';
+import { type ParsedBody, repeatRuleOf } from '@rrmq/contract/internal';
 import { parseReceiveBody, parseSettleBody } from '../calls/consuming/ack-fast-path.ts';
+import { parseFlowBody } from '../calls/flows/flow-fast-path.ts';
 import {
   type Content,
   JSON_TYPE,
@@ -23,7 +24,6 @@ import {
 } from '../json/content.ts';
 import { checkOversized, encodedBytesMax } from '../json/oversized.ts';
 import { workerOf } from '../observations/worker-name.ts';
-import { quote } from '../replies/error-text.ts';
 import { NOT_COMMITTED_IN_TIME } from '../replies/errors.ts';
 import type { HttpLimits } from '../replies/limits.ts';
 import { ErrorReply, invalidBody } from '../replies/reply.ts';
@@ -36,7 +36,7 @@ import { supportChecks } from '../request/supported-options.ts';
 import {
   checkQuery,
   decodeEmptyBody,
-  findDroppedField,
+  parseKnownFields,
   headerCheckOf,
 } from '../request/unused-input.ts';
 import { EVENTS_TYPE, forEventSource } from '../wire/event-stream.ts';
@@ -175,14 +175,9 @@ type Validator = (body: unknown) => ParsedBody<unknown>;
 function validatorOf(name: V1EndpointName, { body, rawBody }: V1Endpoint): Validator | undefined {
   if (name === 'receive') return parseReceiveBody;
   if (name === 'settle') return parseSettleBody;
+  if (name === 'publishFlow') return parseFlowBody;
   if (typeof body !== 'object' || rawBody) return undefined;
-  return (value) => {
-    const parsed = parseBody(body, value);
-    const dropped = parsed.ok ? findDroppedField(value, parsed.value) : undefined;
-    return dropped === undefined
-      ? parsed
-      : { ok: false, text: `the body has an unknown field: ${quote(dropped)}` };
-  };
+  return (value) => parseKnownFields(body, value);
 }
 
 function parseContent(validate: Validator | undefined, content: Content | undefined): unknown {

@@ -324,6 +324,7 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
   },
   diagnoseMessage: { 'unknown-message': { params: { id: '1-99' } } },
   peekMessages: reads,
+  publishFlowBatch: whileRestoring,
   listFlows: reads,
   getFlow: reads,
   getFlowStep: reads,

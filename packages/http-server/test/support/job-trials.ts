@@ -87,6 +87,7 @@ export const jobSamples = {
   updateJob: { body: { token, body: 'a longer body' }, lease: leaseJob },
   replayMessage: { params: { id: '1-1' }, body: {}, prepare: withCompleted },
   publishFlow: { body: flow },
+  publishFlowBatch: { body: { flows: [flow] } },
   listFlows: { prepare: withFlow },
   getFlow: { params, prepare: withFlow },
   getFlowStep: { params, prepare: withFlow },

@@ -88,9 +88,9 @@ const isMediaType = (value: unknown): value is string =>
 export const isWithin = (value: unknown, min: number, max: number): value is number =>
   typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max;
 
-const isShortText = (value: unknown): value is string =>
+export const isShortText = (value: unknown, bytesMax = KEY_BYTES_MAX): value is string =>
   typeof value === 'string' &&
-  isWithin(value.length * UTF8_BYTES_MAX, 1, KEY_BYTES_MAX) &&
+  isWithin(value.length * UTF8_BYTES_MAX, 1, bytesMax) &&
   !SURROGATE.test(value);
 
 /** Copies a field into the draft. Returns `false` if the fast path cannot handle the field. */

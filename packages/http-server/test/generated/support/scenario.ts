@@ -81,6 +81,17 @@ export const EXCLUDED: Readonly<Record<string, string>> = {
 const document = openApiDocument('test');
 export const SCHEMAS = document.components.schemas;
 const TOPIC_SETTINGS = { $ref: '#/components/schemas/PutTopicRequest' };
+const FLOW = { $ref: '#/components/schemas/PublishFlowRequest' };
+
+/** The schemas of a merge patch and of the flows in a batch list no fields, so these replace them. */
+const BODY_SCHEMAS: Readonly<Record<string, Parameters<Values['field']>[1]>> = {
+  patchTopic: TOPIC_SETTINGS,
+  publishFlowBatch: {
+    type: 'object',
+    properties: { flows: { type: 'array', items: FLOW, minItems: 1, maxItems: 3 } },
+    required: ['flows'],
+  },
+};
 
 export const ALL_PLACES = placesOf(document);
 export const PLACES = ALL_PLACES.filter(({ operation }) => !(operation.operationId in EXCLUDED));
@@ -89,6 +100,7 @@ export const PLACES = ALL_PLACES.filter(({ operation }) => !(operation.operation
 const WEIGHTS: Readonly<Record<string, readonly number[]>> = {
   publishMessages: [20, 40],
   publishFlow: [0, 0, 10, 20],
+  publishFlowBatch: [0, 0, 0, 10],
   receive: [90, 150],
   settle: [0, 15, 30],
   ack: [20, 40, 80],
@@ -274,11 +286,7 @@ function requestsOf(place: Place, values: Values, leasesMin: number): fc.Arbitra
           }),
       ),
     );
-  // The schema of a merge patch lists no fields.
-  const schema =
-    operationId === 'patchTopic'
-      ? TOPIC_SETTINGS
-      : requestBody?.content['application/json']?.schema;
+  const schema = BODY_SCHEMAS[operationId] ?? requestBody?.content['application/json']?.schema;
   const types = Object.keys(requestBody?.content ?? {});
   return fc
     .record({

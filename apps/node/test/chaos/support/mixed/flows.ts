@@ -1,4 +1,4 @@
-import type { FlowBody } from '@rrmq/contract/internal';
+import type { FlowBody, FlowPublished } from '@rrmq/contract/internal';
 import { type Action, type Actor, remember } from './actor.ts';
 import {
   KEYS,
@@ -9,8 +9,7 @@ import {
   someOptions,
 } from './publishing.ts';
 
-async function publishFlow(actor: Actor): Promise<void> {
-  const { ledger, flows, messages } = actor.era;
+function someFlow(actor: Actor) {
   const steps = actor.times(1, 5, (position) => {
     const topic = actor.topic();
     const runAnyway = position > 0 && actor.random.chance(0.25);
@@ -27,29 +26,52 @@ async function publishFlow(actor: Actor): Promise<void> {
       ...(runAnyway && { runAnyway }),
     };
   });
-  const outcome = await actor.call('publishFlow', {
-    body: {
-      messages: bodies,
-      ...someDedupId(actor),
-      ...actor.maybe(0.3, { name: 'checkout', key: actor.random.pick(KEYS) }),
-      ...actor.maybe(0.3, { retentionMs: actor.random.pick([0, 1_000]) }),
-    },
-  });
-  recordFailure(
-    actor,
-    steps.map(({ job }) => job),
-    outcome,
-  );
-  if (outcome.body === undefined) return;
-  if (outcome.body.duplicate) {
-    if (!outcome.isUncertain) for (const { job } of steps) ledger.refused(job.tag);
+  const body = {
+    messages: bodies,
+    ...someDedupId(actor),
+    ...actor.maybe(0.3, { name: 'checkout', key: actor.random.pick(KEYS) }),
+    ...actor.maybe(0.3, { retentionMs: actor.random.pick([0, 1_000]) }),
+  };
+  return { jobs: steps.map(({ job }) => job), body };
+}
+
+function recordFlow(
+  actor: Actor,
+  jobs: readonly { readonly tag: string }[],
+  published: FlowPublished,
+  isUncertain: boolean,
+): void {
+  const { ledger, flows, messages } = actor.era;
+  if (published.duplicate) {
+    if (!isUncertain) for (const { tag } of jobs) ledger.refused(tag);
     return;
   }
-  remember(flows, outcome.body.id);
-  for (const [position, { topic, id }] of outcome.body.messages.entries()) {
-    const tag = steps[position]?.job.tag ?? '';
+  remember(flows, published.id);
+  for (const [position, { topic, id }] of published.messages.entries()) {
+    const tag = jobs[position]?.tag ?? '';
     ledger.published(tag, id);
     remember(messages, { topic, id, tag });
+  }
+}
+
+async function publishFlow(actor: Actor): Promise<void> {
+  const { jobs, body } = someFlow(actor);
+  const outcome = await actor.call('publishFlow', { body });
+  recordFailure(actor, jobs, outcome);
+  if (outcome.body !== undefined) recordFlow(actor, jobs, outcome.body, outcome.isUncertain);
+}
+
+async function publishFlowBatch(actor: Actor): Promise<void> {
+  const flows = actor.times(2, 3, () => someFlow(actor));
+  const outcome = await actor.call('publishFlowBatch', {
+    body: { flows: flows.map(({ body }) => body) },
+  });
+  for (const [at, { jobs }] of flows.entries()) {
+    recordFailure(actor, jobs, outcome);
+    const { published, error } = outcome.body?.flows[at] ?? {};
+    if (published !== undefined) recordFlow(actor, jobs, published, outcome.isUncertain);
+    if (error !== undefined && !outcome.isUncertain)
+      for (const { tag } of jobs) actor.era.ledger.refused(tag);
   }
 }
 
@@ -83,7 +105,8 @@ async function watchFlow(actor: Actor): Promise<void> {
 }
 
 export const FLOWS: readonly Action[] = [
-  { weight: 15, run: publishFlow },
+  { weight: 11, run: publishFlow },
+  { weight: 3, run: publishFlowBatch },
   { weight: 8, run: readFlow },
   { weight: 3, run: watchFlow },
   { weight: 3, run: cancelFlow, isLossy: true },
