@@ -105,6 +105,11 @@ const KEYED: Write[] = [
     'publishFlow',
     (c) => c.flows.publish(STEPS, { idempotencyKey: 'k' }),
   ],
+  [
+    'concurrent flows.publish calls',
+    'publishFlowBatch',
+    ({ flows }) => Promise.all([flows.publish(STEPS), flows.publish(STEPS)]),
+  ],
   ['flows.cancel', 'cancelFlow', ({ flows }) => flows.cancel('flow-1')],
   ['schedules.put', 'putSchedule', ({ schedules }) => schedules.put('s', SCHEDULE)],
   ['schedules.pause', 'pauseSchedule', ({ schedules }) => schedules.pause('s')],

@@ -167,7 +167,7 @@ export const SDK_PAIRS = {
     sizes: [1000, 5000],
     unit: 'flows',
     metric: 'total CPU',
-    target: 1,
+    target: 0.5,
     feature: publishFlows,
     baseline: addBullmqFlows,
     against: 'BullMQ',

@@ -172,6 +172,7 @@ export const NOT_ON_WEB: readonly string[] = [
   'getCaller',
   'getNode',
   'getOpenApi',
+  'publishFlowBatch',
   'restoreBackup',
   'resumeRestored',
   'saveBackup',
