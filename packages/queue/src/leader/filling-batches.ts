@@ -10,6 +10,9 @@ export type BatchTerms = Pick<ReceiveRequest, 'topic' | 'max' | 'fillMs'>;
 
 export const NEXT_BATCH: BatchChoice = { kind: 'next' };
 
+/** Each search skips the keys of a topic's batches in flight, so their number bounds its time. */
+const BATCHES_IN_FLIGHT_MAX = 64;
+
 /** Finds the batches that are due for requests with `fillMs`, and has a timer for each topic whose batches must still wait. */
 export class FillingBatches {
   readonly #options: FillingOptions;
@@ -21,11 +24,14 @@ export class FillingBatches {
   }
 
   /** Returns the batch that a request may lease now. If a batch is not due yet, `onDue` reports when to ask again. */
-  find({ topic, max, fillMs = 0 }: BatchTerms): BatchChoice | undefined {
+  find(
+    { topic, max, fillMs = 0 }: BatchTerms,
+    taken: readonly BatchChoice[] = [],
+  ): BatchChoice | undefined {
     const { group, queue } = this.#options;
     const now = group.logTime();
-    if (now === undefined) return undefined;
-    const batch = queue.findDueBatch(topic, { max, fillMs, now });
+    if (now === undefined || taken.length >= BATCHES_IN_FLIGHT_MAX) return undefined;
+    const batch = queue.findDueBatch(topic, { max, fillMs, now, taken });
     if (batch === undefined || batch.at <= now) return batch?.choice;
     this.timers.set(topic, batch.at, batch.at - now);
     return undefined;

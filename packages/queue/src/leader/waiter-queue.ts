@@ -2,7 +2,7 @@ import type { Outcome, RefusalReason } from '@rrmq/raft';
 import { assert } from '@rrmq/raft/internal';
 import type { Settlement } from '../commands/settlement.ts';
 import type { Delivery, LeasedNow, QueueRefusal, QueueResult, Settled } from '../results/result.ts';
-import type { LanePosition } from '../views/queue-view.ts';
+import type { BatchChoice, LanePosition } from '../views/queue-view.ts';
 
 /** A consumer's request for messages. */
 export interface ReceiveRequest {
@@ -127,7 +127,7 @@ export class WaiterQueue {
   #slots = 0;
   /** Maximum number of messages that the in-flight commands can lease. */
   #requested = 0;
-  #isFilling = false;
+  readonly #taken = new Map<Waiter, BatchChoice>();
 
   constructor(topic: string) {
     this.topic = topic;
@@ -137,9 +137,9 @@ export class WaiterQueue {
     return this.#requested;
   }
 
-  /** Whether a command that leases a batch for one of the `filling` waiters is in flight. */
-  get isFilling(): boolean {
-    return this.#isFilling;
+  /** The batches that the commands in flight lease for the `filling` waiters. */
+  get taken(): BatchChoice[] {
+    return [...this.#taken.values()];
   }
 
   /** Number of waiters that have no command in flight. */
@@ -176,18 +176,18 @@ export class WaiterQueue {
   }
 
   /** Marks the waiter as having a command in flight for up to `max` messages. */
-  proposed(waiter: Waiter, max: number): void {
+  proposed(waiter: Waiter, max: number, choice: BatchChoice): void {
     assert(waiter.state === 'waiting', 'a waiter may have only one command in flight');
     waiter.state = 'proposed';
     this.#waiting -= 1;
     this.#requested += max;
-    if (max > 0 && waitsToFill(waiter.request)) this.#isFilling = true;
+    if (max > 0 && waitsToFill(waiter.request)) this.#taken.set(waiter, choice);
   }
 
   /** Updates the waiter after its command has completed. */
   ended(waiter: Waiter, max: number): void {
     this.#requested -= max;
-    if (max > 0 && waitsToFill(waiter.request)) this.#isFilling = false;
+    this.#taken.delete(waiter);
     if (waiter.state !== 'proposed') return;
     waiter.state = 'waiting';
     this.#waiting += 1;

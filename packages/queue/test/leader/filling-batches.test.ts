@@ -23,6 +23,11 @@ function pass(world: MachineWorld, ms: number): void {
   world.settle();
 }
 
+function settled(world: MachineWorld, open: Open): Open {
+  world.settle();
+  return open;
+}
+
 describe('a request for a batch by key', () => {
   it.each([BATCH, FILLING])('gets a whole batch while others wait too: %j', async (request) => {
     const world = await MachineWorld.start();
@@ -64,6 +69,48 @@ describe('a request for a batch by key', () => {
     publish(world, 'ab');
     pass(world, 1000);
     expect(opens.map(keysOf)).toEqual(['empty', 'a']);
+  });
+
+  it('finds a group that fills up after a search has found no batch', async () => {
+    const world = await MachineWorld.start();
+    const opens = [1, 2].map(() => world.receive(FILLING));
+    for (const key of 'a-ba-a') publish(world, key);
+    expect(opens.map(keysOf)).toEqual(['aaa', undefined]);
+    publish(world, '-');
+    expect(opens.map(keysOf)).toEqual(['aaa', '---']);
+  });
+
+  it.each(['a', '-'])('finds the old message %s that returns after a search', async (key) => {
+    const world = await MachineWorld.start();
+    publish(world, key);
+    const { outcome } = settled(world, world.receive({ slots: 1 }));
+    pass(world, 10_000);
+    publish(world, 'b');
+    const open = settled(world, world.receive(FILLING));
+    expect(keysOf(open)).toBeUndefined();
+    world.receives.release('t', outcome?.kind === 'received' ? outcome.deliveries : []);
+    world.settle();
+    expect(keysOf(open)).toBe(key);
+  });
+
+  it('leases the full batches of several keys at once', async () => {
+    const world = await MachineWorld.start();
+    publish(world, 'abc-abc-abdd-');
+    const opens = [1, 2, 3, 4].map(() => world.receive(FILLING));
+    expect(world.receives.waitingFor('t')).toBe(1);
+    world.settle();
+    expect(opens.map(keysOf)).toEqual(['aaa', 'bbb', '---', undefined]);
+  });
+
+  it('leases a due batch with the command that settles the previous one', async () => {
+    const world = await MachineWorld.start();
+    publish(world, 'aaabbb');
+    const { outcome } = settled(world, world.receive(FILLING));
+    const deliveries = outcome?.kind === 'received' ? outcome.deliveries : [];
+    const settle = deliveries.map(({ token }) => ({ action: 'ack', token }) as const);
+    const before = world.machine.appliedIndex;
+    expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('bbb');
+    expect(world.machine.appliedIndex - before).toBe(1);
   });
 
   it('stops waiting two seconds before a message expires', async () => {

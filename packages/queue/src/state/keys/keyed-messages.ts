@@ -1,6 +1,8 @@
 import { HELD_JOBS_MAX, KEY_BYTES_MAX, PRIORITY_MAX } from '../../limits.ts';
 import { type DeliveryHistory, NEVER_DELIVERED } from '../../message/delivery-history.ts';
 import type { MessageMeta } from '../../message/message.ts';
+import type { GroupBounds } from '../../observations/group-bounds.ts';
+import type { WriteOnly } from '../../observations/write-only.ts';
 import { ensure } from '../../store/store-map.ts';
 import { ROW_BYTES } from '../persistence/rows.ts';
 import { KeyHolds, awaitsHold, findNext } from './key-holds.ts';
@@ -60,9 +62,15 @@ export class KeyedMessages {
   readonly #isFree: KeysOrigin['isFree'];
   readonly #isByPriority: () => boolean;
   readonly #counts: KeyCounts;
+  readonly #bounds: WriteOnly<GroupBounds>;
 
   /** Creates the index from its stored counters. `nextTurn` allocates the next position in the round-robin order. */
-  constructor(origin: KeysOrigin, record: KeysRecord, nextTurn: () => number) {
+  constructor(
+    origin: KeysOrigin,
+    record: KeysRecord,
+    nextTurn: () => number,
+    bounds: WriteOnly<GroupBounds>,
+  ) {
     const { slot, keyCache, blocks, isByPriority } = origin;
     this.#table = new KeyTable(keyCache, slot, record.waiting > 0, isByPriority);
     this.#isByPriority = isByPriority;
@@ -72,6 +80,7 @@ export class KeyedMessages {
     this.#isFree = origin.isFree;
     this.#nextTurn = nextTurn;
     this.#counts = { ...record };
+    this.#bounds = bounds;
   }
 
   get counts(): KeysRecord {
@@ -374,6 +383,7 @@ export class KeyedMessages {
       this.#table.ring(key.priority).append({ number: key.turn, key: key.name });
       this.#counts.waiting += 1;
     }
+    if (key.turn > 0) this.#bounds.note(count, key.first);
     if (count === 0 && holders === 0 && key.holds === undefined) this.#table.delete(key);
   }
 
