@@ -8,6 +8,7 @@ import { flag, namesOf, type OptionsOf } from '../flags.ts';
 import { orderRound } from '../load/measurement.ts';
 import { loadConnect } from '../load/queue-client.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
+import { BATCH_PAIRS } from './batch-pairs.ts';
 import { CHUNK_PAIRS } from './chunk-pairs.ts';
 import type { Pair, Setting } from './pair.ts';
 import { PROGRAM_PAIRS } from './program-pairs.ts';
@@ -15,7 +16,14 @@ import { RESULT_PAIRS } from './result-pairs.ts';
 import { SDK_PAIRS } from './sdk-pairs.ts';
 import { SLOT_PAIRS } from './slot-pairs.ts';
 
-const PAIRS = { ...SDK_PAIRS, ...SLOT_PAIRS, ...CHUNK_PAIRS, ...PROGRAM_PAIRS, ...RESULT_PAIRS };
+const PAIRS = {
+  ...SDK_PAIRS,
+  ...BATCH_PAIRS,
+  ...CHUNK_PAIRS,
+  ...PROGRAM_PAIRS,
+  ...RESULT_PAIRS,
+  ...SLOT_PAIRS,
+};
 const SIZES = ['small', 'large'] as const;
 
 export const FEATURES_FLAGS = {
