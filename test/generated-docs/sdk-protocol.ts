@@ -4,7 +4,7 @@ import type { Place } from '../../packages/contract/src/openapi/specification.ts
 import { type Row, type Schemas, bodyRows, isInside } from './markdown.ts';
 
 export const SDK_OPERATIONS =
-  /^(?:publishFlowBatch|recordStepBatch|getStepChanges|resumeJob|addChildren|getOutputChecksums)$/;
+  /^(?:cancelBatch|publishFlowBatch|recordStepBatch|getStepChanges|resumeJob|addChildren|getOutputChecksums)$/;
 
 interface Selection {
   /** The first words of each paragraph. */

@@ -144,7 +144,7 @@ const SAFE: Write[] = [
 const OTHER_SAFE =
   `ack nack release reject extend progress checkLeases updateJob recordSteps recordStepBatch
   addChildren getStepChanges resumeJob appendOutput waitForMany getResults waitForTopics
-  restoreBackup`.split(/\s+/);
+  restoreBackup cancelBatch`.split(/\s+/);
 
 function expectEndpoint([first]: readonly Seen[], endpoint: Write[1]): void {
   const { method, path } =

@@ -16,6 +16,7 @@ const REDRIVE = 'topics/orders/dead/redrive';
 const ALLOWED: ReadonlySet<V1EndpointName> = new Set([
   'patchMessage',
   'cancelMessage',
+  'cancelBatch',
   'replayMessage',
   'cancelFlow',
   'pauseSchedule',

@@ -166,6 +166,7 @@ export const problemShape: Shape = toShape(problemSchema);
 
 /** The endpoints that the web build never calls. A test checks that the build does not name them. */
 export const NOT_ON_WEB: readonly string[] = [
+  'cancelBatch',
   'clusterEvents',
   'exportAllTopics',
   'exportMessages',

@@ -12,7 +12,7 @@ import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
 import { ValueParser } from '../common/exact-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
-import { HAS_EMBEDDED_QUEUE, HAS_SOCKETS } from '../platform/runtime.ts';
+import { HAS_EMBEDDED_QUEUE, HAS_FAST_PATHS, HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallScope } from './call-scope.ts';
@@ -61,7 +61,10 @@ const HOLD_PAUSE_MS = 60_000;
 const HOLD_PAUSE_MS_MAX = 3_600_000;
 
 /** A `/v1` request with a JSON body and response. */
-export interface V1Request<Name extends V1EndpointName> {
+export interface V1Request<Name extends V1EndpointName> extends Pick<
+  Operation<unknown>,
+  'shouldRetry' | 'earlierError'
+> {
   readonly name: Name;
   /** Values of path parameters such as `:topic` and `:id`. */
   readonly params?: Readonly<Record<string, string>>;
@@ -146,6 +149,8 @@ export class ApiCaller {
   /** URLs of the nodes that have advertised support for the binary format (`BYTES_CODING`). */
   readonly #bytesNodes = new Set<string>();
   readonly lanes = new ReceiveLanes();
+  /** Sends the calls that wait to share a request, if there are any. No later request may overtake them. */
+  sendHeldBack: (() => void) | undefined;
   /** Number of requests in `call` that are not long polls. */
   #calls = 0;
   /**
@@ -173,7 +178,10 @@ export class ApiCaller {
 
   /** Whether a publish or another request is under way. Receives, settlements and long polls do not count. */
   get isSending(): boolean {
-    return HAS_EMBEDDED_QUEUE && (this.#calls > 0 || this.pending.hasPublishes);
+    return (
+      HAS_EMBEDDED_QUEUE &&
+      (this.#calls > 0 || this.pending.hasPublishes || this.sendHeldBack !== undefined)
+    );
   }
 
   /** Sends a request and returns the response body. Used by public methods that make a single request. */
@@ -183,14 +191,6 @@ export class ApiCaller {
   ): Promise<V1ReplyOf<Name>> {
     const { body } = await this.pending.run(options, (scope) => this.call(request, scope));
     return body;
-  }
-
-  /** Sends a request and retries until the request succeeds or fails permanently. */
-  call<Name extends V1EndpointName>(
-    request: V1Request<Name>,
-    scope: CallScope,
-  ): Promise<V1Success<Name>> {
-    return this.#call(request, scope, createGuard(request));
   }
 
   /**
@@ -203,9 +203,9 @@ export class ApiCaller {
     isFinal: (body: V1ReplyOf<Name>) => boolean,
   ): Promise<V1ReplyOf<Name>> {
     const guard = createGuard(request);
-    let last = await this.#call(request, scope, guard);
+    let last = await this.call(request, scope, guard);
     try {
-      while (!isFinal(last.body)) last = await this.#call(request, scope, guard);
+      while (!isFinal(last.body)) last = await this.call(request, scope, guard);
     } catch (error) {
       const isLate = guard?.isOver === true || hasCode(error, 'request-forgotten');
       if (scope.end === 'aborted' || (scope.end === undefined && !isLate)) throw error;
@@ -213,12 +213,13 @@ export class ApiCaller {
     return last.body;
   }
 
-  #call<Name extends V1EndpointName>(
+  /** Sends a request and retries until the request succeeds or fails permanently. */
+  call<Name extends V1EndpointName>(
     request: V1Request<Name>,
     scope: CallScope,
-    guard: RepeatGuard | undefined,
+    guard: RepeatGuard | undefined = createGuard(request),
   ): Promise<V1Success<Name>> {
-    const { name, params = {} } = request;
+    const { name, params = {}, shouldRetry, earlierError } = request;
     fillPath(routes[name].path, params);
     // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
@@ -229,7 +230,12 @@ export class ApiCaller {
       ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
       return tried;
     };
-    const called = this.#run({ name, attempt, needsLeader: !routes[name].isLocal }, scope, guard);
+    const needsLeader = !routes[name].isLocal;
+    const called = this.#run(
+      { name, attempt, needsLeader, shouldRetry, earlierError },
+      scope,
+      guard,
+    );
     if (request.waitMs !== undefined) return called;
     if (!HAS_EMBEDDED_QUEUE) return called;
     this.#calls++;
@@ -415,6 +421,7 @@ export class ApiCaller {
     scope: CallScope,
     guard: RepeatGuard | undefined,
   ): Promise<Value> {
+    if (HAS_FAST_PATHS) this.sendHeldBack?.();
     if (guard === undefined) return this.#caller.run(operation, scope);
     const guarded: Operation<Value> = {
       ...operation,

@@ -3,7 +3,7 @@ import { RrmqError } from '../common/error.ts';
 import { performance, setImmediate } from '../platform/timers.ts';
 
 /** How long to send no batches after one was refused, as by a proxy that does not route the batch endpoints. */
-const REFUSED_MS = 60_000;
+export const REFUSED_MS = 60_000;
 
 /** Sends one request and returns a value for each item. An item without a value needs a request of its own. */
 type SendBatch<Value> = (topic: string, items: string[]) => Promise<readonly (Value | undefined)[]>;

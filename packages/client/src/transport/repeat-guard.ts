@@ -15,6 +15,8 @@ interface Instant {
   readonly wallMs: number;
 }
 
+export const readClocks = (): Instant => ({ monotonicMs: performance.now(), wallMs: Date.now() });
+
 /**
  * Follows the attempts of one request that is not safe to repeat. All attempts of a `keyed` request have the same
  * idempotency key. Once one may have taken effect, the later ones state its age, so that the leader can refuse them if
@@ -26,9 +28,13 @@ export class RepeatGuard {
   /** When the first attempt that may have taken effect was sent. */
   #first: Instant | undefined;
 
-  /** `subject` names what the caller should check if the outcome stays unknown. */
-  constructor(rule: Exclude<RepeatRule, 'safe'>, subject: string) {
-    this.#key = rule === 'keyed' ? randomUUID() : undefined;
+  /**
+   * `subject` names what the caller should check if the outcome stays unknown. `key` and `first`
+   * continue a request that has been sent as part of a batch.
+   */
+  constructor(rule: Exclude<RepeatRule, 'safe'>, subject: string, key?: string, first?: Instant) {
+    this.#key = rule === 'keyed' ? (key ?? randomUUID()) : undefined;
+    this.#first = first;
     this.#subject = subject;
   }
 
@@ -46,7 +52,7 @@ export class RepeatGuard {
       const text = 'It is too late to repeat the request safely.';
       return failed(new RrmqError(text, { code: 'timeout', outcome: 'none', retryable: true }));
     }
-    const sent = { monotonicMs: performance.now(), wallMs: Date.now() };
+    const sent = readClocks();
     const tried = await send(this.#buildHeaders());
     if (tried.kind === 'success' || tried.error.outcome === 'unknown') this.#first ??= sent;
     return tried;

@@ -41,6 +41,7 @@ export const FAST_ROUTES: readonly V1EndpointName[] = [
   'updateJob',
   'patchMessage',
   'cancelMessage',
+  'cancelBatch',
   'replayMessage',
   'changeMessages',
   'peekMessages',

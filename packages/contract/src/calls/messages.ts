@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
-import { FILTER_PARAMETERS } from '../http/parameters.ts';
+import { FILTER_PARAMETERS, idempotencyKeySchema } from '../http/parameters.ts';
 import { costField } from '../messages/costs.ts';
 import { MESSAGE_OPTIONS } from '../messages/message-options.ts';
 import { responseRetryFields } from '../messages/retries.ts';
@@ -8,6 +8,7 @@ import { typedAttributesField } from '../messages/typed-attributes.ts';
 import { callChildrenField, childCountsSchema } from '../schemas/child-counts.ts';
 import {
   allMessageStates,
+  anyBoolean,
   anyString,
   attributesSchema,
   integer,
@@ -17,7 +18,7 @@ import {
   timeSchema,
   wholeNumber,
 } from '../schemas/fields.ts';
-import { MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
+import { JOBS_PER_BATCH_MAX, MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { answeredField, includeAnsweredField } from './answered-jobs.ts';
 import { cascadeFields } from './cascades.ts';
 import { failureFields, failureSchema } from './failure-details.ts';
@@ -337,6 +338,22 @@ const patchMessageBodySchema = strictObject({
   context.addIssue({ code: 'custom', message: 'must contain at least one field to change' });
 });
 
+const cancelItemSchema = strictObject({
+  id: [anyString.regex(/^\d{1,15}-\d{1,15}$/, 'must be a message ID'), 'ID of the message.'],
+  idempotencyKey: [idempotencyKeySchema, 'The `Idempotency-Key` of the request for this message.'],
+});
+
+/** `POST /v1/topics/{topic}/cancellations` */
+const cancelBatchSchema = strictObject({
+  jobs: [
+    z
+      .array(cancelItemSchema, 'must be an array')
+      .min(1, 'must not be empty')
+      .max(JOBS_PER_BATCH_MAX, `must have at most ${JOBS_PER_BATCH_MAX} items`),
+    'The messages to cancel.',
+  ],
+});
+
 /** Endpoints that inspect, update and cancel messages, and redrive dead letters. */
 export const messageEndpoints = {
   peekMessages: {
@@ -483,6 +500,31 @@ export const messageEndpoints = {
     replies: { 200: object({ id: [anyString, 'ID of the deleted message.'], ...cascadeFields }) },
     errors: ['unknown-topic', 'unknown-message', 'member-outdated'],
     examples: [{ params: { id: '1-4' }, answer: { id: '1-4' } }],
+  },
+  cancelBatch: {
+    method: 'POST',
+    path: '/v1/topics/:topic/cancellations',
+    title: 'Cancel several messages',
+    summary: 'Combines several requests to [cancel a message](#cancel-a-message) into one.',
+    notes:
+      'The request skips each message that it cannot cancel, and every message of a topic with steps. Cancel a skipped message alone, with the same idempotency key and no query, to get its result or error. You can safely repeat the request.',
+    access: 'control',
+    answeredBy: 'leader',
+    safeToRepeat: true,
+    parameters: ['timeoutMs'],
+    body: cancelBatchSchema,
+    replies: {
+      200: object({
+        cancelled: [z.array(anyBoolean), 'Whether each message was cancelled, in request order.'],
+      }),
+    },
+    errors: ['unknown-topic'],
+    examples: [
+      {
+        body: { jobs: [{ id: '1-4', idempotencyKey: 'cancel-1' }] },
+        answer: { cancelled: [false] },
+      },
+    ],
   },
   redrive: {
     method: 'POST',

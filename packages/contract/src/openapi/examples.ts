@@ -91,6 +91,7 @@ const sequence: readonly (string | Step)[] = [
   'publishMessages',
   'patchMessage',
   'cancelMessage',
+  'cancelBatch',
   'putSchedule',
   'getSchedule',
   'listSchedules',

@@ -10,6 +10,7 @@ import { backupRestorer } from './backups/restore.ts';
 import { resumeRestored } from './backups/resume-restored.ts';
 import { bulkCalls } from './bulk/bulk.ts';
 import { cancelRedrive, redriveDead } from './bulk/redrive.ts';
+import { cancelBatch } from './changing/cancel-batch.ts';
 import { cancelMessage } from './changing/cancel.ts';
 import { patchMessage } from './changing/change-message.ts';
 import { moveCalls } from './changing/moves.ts';
@@ -84,6 +85,7 @@ export const v1Calls = ({
   getMessage,
   patchMessage,
   cancelMessage,
+  cancelBatch,
   replayMessage,
   redrive: redriveDead,
   cancelRedrive,

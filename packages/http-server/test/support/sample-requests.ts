@@ -92,6 +92,10 @@ export const sampleRequests: Readonly<Partial<Record<V1EndpointName, Trial>>> = 
     prepare: (node) => node.call('POST', '/v1/topics/orders/messages', { body: 1 }),
   },
   cancelMessage: { params: { id: '1-1' }, prepare: (node) => deadLetters(node, 1) },
+  cancelBatch: {
+    body: { jobs: [{ id: '1-1', idempotencyKey: 'cancel-1' }] },
+    prepare: (node) => deadLetters(node, 1),
+  },
   redrive: { body: {}, prepare: (node) => deadLetters(node, 1) },
   cancelRedrive: { prepare: waitingRedrive },
   exportMessages: { query: 'state=dead', prepare: (node) => deadLetters(node, 2) },

@@ -218,6 +218,10 @@ function removalsOf({ request, response, before }: Exchange): readonly string[] 
   const { operationId, params, query, body } = request;
   if (query['dryRun'] === 'true') return [];
   if (operationId === 'cancelMessage') return [params['id'] ?? ''];
+  if (operationId === 'cancelBatch') {
+    const { cancelled } = response as unknown as { cancelled: boolean[] };
+    return (body['jobs'] as { id: string }[]).flatMap(({ id }, at) => (cancelled[at] ? [id] : []));
+  }
   if (operationId === 'changeMessages' && body['action'] === 'delete') {
     const ids = [...new Set(body['ids'] as string[] | undefined)];
     return ids.length === response.changed ? ids : [];
