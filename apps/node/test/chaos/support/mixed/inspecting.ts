@@ -27,6 +27,17 @@ async function cancel(actor: Actor, message: KnownMessage): Promise<void> {
   if (body !== undefined || isUncertain) actor.era.ledger.mayBeRemoved(tag, sentAt);
 }
 
+/** Names the message twice, so that one item cannot succeed. */
+async function cancelInBatch(actor: Actor, message: KnownMessage): Promise<void> {
+  const { topic, id, tag } = message;
+  const jobs = [id, id].map((each) => ({ id: each, idempotencyKey: actor.unique('key') }));
+  const request = { params: { topic }, body: { jobs }, isRepeatable: true };
+  const { body, isUncertain, sentAt } = await actor.call('cancelBatch', request);
+  const isCancelled = body?.cancelled.includes(true) === true;
+  if (isCancelled) actor.era.ledger.ended(message, 'cancelled');
+  if (isCancelled || isUncertain) actor.era.ledger.mayBeRemoved(tag, sentAt);
+}
+
 async function patch(actor: Actor, message: KnownMessage): Promise<void> {
   const { topic, id, tag } = message;
   const { random } = actor;
@@ -59,7 +70,10 @@ async function removeInBulk(actor: Actor, message: KnownMessage): Promise<void> 
 
 /** Reads, cancels, updates or rejects a message, whatever state it is in. */
 export async function touchMessage(actor: Actor, message: KnownMessage): Promise<void> {
-  await actor.random.pick([getMessage, getMessage, cancel, patch, removeInBulk])(actor, message);
+  await actor.random.pick([getMessage, getMessage, cancel, cancelInBatch, patch, removeInBulk])(
+    actor,
+    message,
+  );
 }
 
 async function touchRecent(actor: Actor): Promise<void> {
