@@ -4,7 +4,7 @@ import { type Command, type QueueResult, commandFeature } from '@rrmq/queue';
 import { proposeWhole } from '@rrmq/queue/internal';
 import { checkFeature } from '../../node/cluster-version.ts';
 import { NOT_COMMITTED_IN_TIME } from '../../replies/errors.ts';
-import { jsonReply } from '../../replies/reply.ts';
+import { type Reply, jsonReply } from '../../replies/reply.ts';
 import type { Call } from '../../request/call.ts';
 import type { Handlers } from '../../request/handler-types.ts';
 import { confirm } from '../../request/proposals.ts';
@@ -31,11 +31,15 @@ export const cancelBatch: Handlers['cancelBatch'] = (call, { topic, body: { jobs
         cancelled[index] = outcome === 'cancelled';
         isUnknown ||= outcome === 'unknown';
         left -= 1;
-        if (left === 0)
-          call.respond(isUnknown ? NOT_COMMITTED_IN_TIME : jsonReply(200, { cancelled }));
+        if (left === 0) call.respond(isUnknown ? NOT_COMMITTED_IN_TIME : replyTo(call, cancelled));
       });
     return undefined;
   });
+
+function replyTo({ node }: Call, cancelled: readonly boolean[]): Reply {
+  const isRefused = node.queue.restoring() !== undefined && !cancelled.includes(true);
+  return isRefused ? queueError('restoring', {}) : jsonReply(200, { cancelled });
+}
 
 function cancelItem(
   call: Call,
