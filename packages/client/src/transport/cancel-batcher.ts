@@ -109,7 +109,7 @@ export class CancelBatcher {
         return [];
       }
       const guard = new RepeatGuard('keyed', subject, toKey(index), doubt && started);
-      return this.#sendAlone(topic, each, scope, guard, doubt);
+      return this.#sendAlone(topic, each, scope, { guard, earlierError: doubt });
     });
     return Promise.all(rest);
   }
@@ -118,8 +118,7 @@ export class CancelBatcher {
     topic: string,
     { id, resolve, reject }: Pending,
     scope: CallScope,
-    guard?: RepeatGuard,
-    earlierError?: RrmqError,
+    { guard, earlierError }: { guard?: RepeatGuard; earlierError?: RrmqError | undefined } = {},
   ): Promise<void> {
     const request = { name: 'cancelMessage', params: { topic, id }, earlierError } as const;
     return this.#api.call(request, scope, guard).then(({ body }) => resolve(body), reject);

@@ -30,7 +30,9 @@ async function start(count: number) {
   const calls: string[] = [];
   const client = connect(proxy.url, {
     ...PATIENT,
-    onRequest: ({ call }) => void (call.startsWith('cancel') && calls.push(call)),
+    onRequest: ({ call }) => {
+      if (call.startsWith('cancel')) calls.push(call);
+    },
   });
   const topic = client.topic(name);
   return {
