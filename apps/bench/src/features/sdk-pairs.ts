@@ -65,13 +65,13 @@ const cancel: JobCall = ({ client, topic }, id) => client.topic(topic).cancel(id
 const change: JobCall = ({ client, topic }, id) =>
   client.topic(topic).change(id, { body: orders.next() });
 
-/** Compares a call for one stored job with a publish. Only publishes share a request when they are concurrent. */
+/** Compares a call for one stored job with a publish. */
 function byId(call: JobCall, callers: number): Pair {
   return {
     sizes: callers === 1 ? [1000, 4000] : [5000, 20_000],
     unit: 'calls',
     metric: 'client CPU',
-    ...(callers === 1 && { target: 1.5 }),
+    target: callers === 1 ? 1.5 : 2,
     feature: async (setting, size) => {
       const ids = await fillTopic(setting, size);
       return measureCost(setting, () =>
