@@ -3,7 +3,7 @@
 import json
 import re
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import accumulate
 from typing import Any
@@ -48,27 +48,6 @@ def is_plain(value: Any) -> bool:
                 return False
         return True
     return all(map(is_plain, value)) if kind is list else kind in JSON_SCALARS
-
-
-def create_plain_encoder(*, sort_keys: bool = False) -> Callable[[object], str]:
-    """Returns a compact encoder for values that `is_plain` has accepted, which therefore have no cycle."""
-    # `JSONEncoder` builds the native encoder again for each value, which doubles the time for a small one.
-    try:
-        create = vars(json.encoder)["c_make_encoder"]
-        encode = create(None, None, json.encoder.encode_basestring, None, ":", ",", sort_keys, False, False)
-    except (KeyError, TypeError):  # That encoder is private to CPython.
-        return json.JSONEncoder(
-            separators=(",", ":"), ensure_ascii=False, allow_nan=False, sort_keys=sort_keys
-        ).encode
-    return lambda value: "".join(encode(value, 0))
-
-
-_encode_plain = create_plain_encoder()
-
-
-def to_plain_json(value: object) -> bytes:
-    """Works like `to_json` for a value that `is_plain` has accepted."""
-    return _encode_plain(value).encode(errors="backslashreplace")
 
 
 def check_depth(data: bytes, depth_max: int) -> None:

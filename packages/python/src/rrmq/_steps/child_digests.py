@@ -14,7 +14,7 @@ from json.encoder import encode_basestring
 from typing import Any
 
 from .._common.contract import CHILD_DIGEST_CHARS
-from .._common.json import Json, create_plain_encoder
+from .._common.json import Json
 from .._common.models import get_output_key
 from .._common.schema import to_json
 
@@ -77,7 +77,9 @@ def _digest(text: str) -> str:
     return _digest_bytes(text.encode(errors="backslashreplace"))
 
 
-_encode_sorted = create_plain_encoder(sort_keys=True)
+_encode_sorted = json.JSONEncoder(
+    separators=(",", ":"), ensure_ascii=False, check_circular=False, sort_keys=True
+).encode
 # Finds a float that JavaScript may format differently, or a character that UTF-16 may sort differently.
 _find_irregular = re.compile(rb"\.0(?![^,\]}])|e[+-]\d+(?![^,\]}])|\xf0|\xf1|\xf2|\xf3|\xf4").search
 

@@ -6,7 +6,7 @@ rest of its message, so they have the bytes that the general path would give the
 
 from typing import Any, NamedTuple
 
-from .._common.json import JSON_SCALARS, to_plain_json
+from .._common.json import JSON_SCALARS
 from .._common.schema import to_json
 
 # Deeper values take the general path, which enforces the cluster's limit and detects cycles.
@@ -34,7 +34,7 @@ def encode_plain(value: object) -> bytes | None:
     if not _is_shallow_plain(value, PLAIN_DEPTH_MAX):
         return None
     try:
-        data = to_plain_json(value)
+        data = to_json(value)
     except ValueError:
         return None
     # Two escaped surrogates would be one character after parsing.

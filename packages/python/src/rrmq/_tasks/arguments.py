@@ -25,7 +25,7 @@ from .._common.annotations import (
     list_field_classes,
     name_argument,
 )
-from .._common.json import JSON_SCALARS, Json, is_plain, to_plain_json
+from .._common.json import JSON_SCALARS, Json, is_plain
 from .._common.models import find_change, get_fields
 from .._common.schema import ValueChanged, check_payload, get_schema, to_json
 from .calls import Declaration
@@ -356,7 +356,7 @@ def encode_arguments(task: Declaration, args: Sequence[Any], kwargs: Mapping[str
     body: Json = {"args": list(args), "kwargs": dict(kwargs)}
     with suppress(ValueError, RecursionError):  # The conversion names the invalid argument.
         if is_plain(body):
-            return to_plain_json(body), ""
+            return to_json(body), ""
     body, types = _convert_arguments(task, args, kwargs)
     encoded = to_json(body)
     check_payload(body)

@@ -24,7 +24,8 @@ from typing_extensions import Unpack
 from ..._admin.topics import TopicSettings, encode_settings
 from ..._common.call_shapes import check_options
 from ..._common.durations import parse_timestamp, to_ms
-from ..._common.json import Json, to_plain_json
+from ..._common.json import Json
+from ..._common.schema import to_json
 from ..._consuming.middleware import check_handler, check_middleware
 from ..._consuming.options import WorkerOptions, with_concurrency
 from ..._consuming.sync_worker import Worker
@@ -404,7 +405,7 @@ class Backend(BaseTaskBackend):
         check_arguments(declaration, call.args, call.kwargs)
         options: Mapping[str, Any]
         if shared := find_shared_options(call.task, declaration):
-            id, body = create_commit_id(), to_plain_json(call.to_body())
+            id, body = create_commit_id(), to_json(call.to_body())
             options, size = {"dedup_id": id}, check_body(body)
             encoded = with_field(with_body(shared, body), b"dedupId", b'"%b"' % id.encode())
         else:
