@@ -1,21 +1,13 @@
 // The endpoints for the children of a `calls` step.
 import * as z from 'zod';
 import type { V1Endpoint } from '../http/endpoint.ts';
-import {
-  anyString,
-  integer,
-  nextCursor,
-  object,
-  strictObject,
-  wholeNumber,
-} from '../schemas/fields.ts';
-import { CHILDREN_MAX, CHILD_RESULTS_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
+import { anyString, integer, nextCursor, object, strictObject } from '../schemas/fields.ts';
+import { CHILD_RESULTS_BYTES_MAX, MESSAGES_PER_CALL_MAX } from '../schemas/limits.ts';
 import { listedFailureField } from './failure-details.ts';
-import { stepName, stepState } from './flows.ts';
-import { checkMessage, requestFields, targetTopicField } from './publishing.ts';
+import { stepState } from './flows.ts';
 import { resultDetailFields } from './result-fields.ts';
 import { singleToken } from './settling.ts';
-import { onlyTrue } from './step-bodies.ts';
+import { childPageFields, onlyTrue } from './step-bodies.ts';
 import { RESUMED_TOKEN } from './steps.ts';
 
 const childSchema = object({
@@ -51,22 +43,7 @@ export const childEndpoints = {
     parameters: ['worker', 'timeoutMs'],
     body: strictObject({
       token: [singleToken, 'Lease token of the job.'],
-      name: [stepName, 'Name of the `calls` step.'],
-      topic: [
-        targetTopicField[0],
-        'Topic to publish to. A client token needs the `publish` scope on it.',
-      ],
-      from: [wholeNumber(0, CHILDREN_MAX - 1), 'Index of the first listed child, starting at 0.'],
-      messages: [
-        z
-          .array(
-            strictObject(requestFields('child')).superRefine(checkMessage),
-            'must be an array of messages',
-          )
-          .min(1, 'must not be empty')
-          .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} messages`),
-        'Consecutive children of the step.',
-      ],
+      ...childPageFields,
     }),
     keepsBody: true,
     replies: {

@@ -18,6 +18,7 @@ import {
   CHILD_DIGEST_CHARS,
   DELAY_MS_MAX,
   LARGE_RESULT_BYTES_MAX,
+  MESSAGES_PER_CALL_MAX,
   RANKS_PER_ORDER,
   SIGNAL_QUEUE_NAME_BYTES_MAX,
   STEP_ERROR_BYTES_MAX,
@@ -133,6 +134,26 @@ const digestsSchema = strictObject({
     'Replaces the other digests of a recorded step. Without this field, they are a `step-conflict`.',
   ],
 });
+
+/** The fields that publish consecutive children of a `calls` step. */
+export const childPageFields = {
+  name: [stepName, 'Name of the `calls` step.'],
+  topic: [
+    targetTopicField[0],
+    'Topic to publish to. A client token needs the `publish` scope on it.',
+  ],
+  from: [wholeNumber(0, CHILDREN_MAX - 1), 'Index of the first listed child, starting at 0.'],
+  messages: [
+    z
+      .array(
+        strictObject(requestFields('child')).superRefine(checkMessage),
+        'must be an array of messages',
+      )
+      .min(1, 'must not be empty')
+      .max(MESSAGES_PER_CALL_MAX, `must have at most ${MESSAGES_PER_CALL_MAX} messages`),
+    'Consecutive children of the step.',
+  ],
+} as const;
 
 export const stepUpdateSchema = strictObject({
   name: [
@@ -433,6 +454,17 @@ export const stepChangesSchema = object({
   steps: [
     z.array(jobStepSchema).exactOptional(),
     'The steps that changed after `afterRevision`, with their results and errors. If this field is omitted, for example because of its size, [list the steps](#list-the-steps-of-a-job) instead.',
+  ],
+  childLists: [
+    z
+      .array(
+        object({
+          index: [integer, 'Position of the `calls` step in `steps`, starting at 0.'],
+          json: [anyString, 'The response that lists all of its children, as JSON text.'],
+        }),
+      )
+      .exactOptional(),
+    'With `withChildren`, the children of completed `calls` steps. If a step is omitted, for example because of its size, [list its children](#list-the-children-of-a-step) instead.',
   ],
 });
 export type StepChangesBody = z.infer<typeof stepChangesSchema>;

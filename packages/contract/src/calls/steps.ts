@@ -33,6 +33,7 @@ import { singleToken } from './settling.ts';
 import {
   HISTORY,
   REVISION,
+  childPageFields,
   jobStepSchema,
   lastOrder,
   onlyTrue,
@@ -57,6 +58,10 @@ const recordStepsBodySchema = strictObject({
         'must not use a name twice',
       ),
     'Steps to record, in order.',
+  ],
+  addChildren: [
+    strictObject(childPageFields).exactOptional(),
+    'Children to [publish](#publish-children) once the steps are recorded, which saves a request. The steps stay recorded if that fails. Check `published` in the response, and publish the remaining children with a separate request, which reports any error.',
   ],
   suspend: [
     flag,
@@ -166,8 +171,14 @@ const stepBatchSchema = strictObject({
       .refine(
         (jobs) => jobs.reduce((sum, { steps }) => sum + steps.length, 0) <= MESSAGES_PER_CALL_MAX,
         `must have at most ${MESSAGES_PER_CALL_MAX} steps in total`,
+      )
+      .refine(
+        (jobs) =>
+          jobs.reduce((sum, job) => sum + (job.addChildren?.messages.length ?? 0), 0) <=
+          MESSAGES_PER_CALL_MAX,
+        `must have at most ${MESSAGES_PER_CALL_MAX} messages in addChildren in total`,
       ),
-    `The steps of each job, with at most ${MESSAGES_PER_CALL_MAX} steps in total.`,
+    `The steps of each job, with at most ${MESSAGES_PER_CALL_MAX} steps and as many messages in \`addChildren\` in total.`,
   ],
 });
 
@@ -288,6 +299,7 @@ export const stepEndpoints = {
         wholeNumber(0, RECEIVE_WAIT_MS_MAX).exactOptional(),
         'How long to wait while none of the jobs has changed. By default, the request does not wait.',
       ],
+      withChildren: [flag, 'Whether to include `childLists`, which saves requests.'],
     }),
     replies: {
       200: object({

@@ -28,6 +28,7 @@ const STEPS = shapeOf({
     description: 'kept',
     message: shapeOf({ body: 'kept' }),
   }),
+  addChildren: shapeOf({ messages: shapeOf({ body: 'kept' }) }),
 });
 
 /** The shape of the request body of each endpoint that stores results, progress or nested message bodies. */

@@ -19,11 +19,27 @@ function recordSteps(call: Call, { topic, body }: Input<'recordSteps'>): MaybeRe
   const job = parseJobRequest(call, topic, body, '');
   if (job instanceof ErrorReply) return job;
   return withTopic(call, topic, () =>
-    propose(call, job.command, (result) => {
-      const recorded = handleResult(call, job, result, new ChangesEncoder(call));
-      return recorded instanceof ErrorReply ? recorded : jsonTextReply(200, recorded);
-    }),
+    propose(call, job.command, (result) =>
+      afterChildren(call, job, result.ok, () => {
+        const recorded = handleResult(call, job, result, new ChangesEncoder(call));
+        call.respond(recorded instanceof ErrorReply ? recorded : jsonTextReply(200, recorded));
+      }),
+    ),
   );
+}
+
+/**
+ * Tries to publish the children of a request, and then calls `then`. They wait for the result of the steps, because a
+ * conflicting step must get no children. Their own outcome is ignored, because the response counts the published ones.
+ */
+function afterChildren(
+  call: Call,
+  { children }: JobRequest,
+  isRecorded: boolean,
+  then: () => void,
+): undefined {
+  if (children === undefined || !isRecorded) then();
+  else proposeWhole(call.node, children, commandEffect(children), then);
 }
 
 function recordStepBatch(call: Call, { topic, body }: Input<'recordStepBatch'>): MaybeReply {
@@ -47,7 +63,7 @@ function proposeEach(call: Call, jobs: readonly JobRequest[]): undefined {
   let isAllRefused = true;
   call.waitReason = undefined;
   for (const [at, job] of jobs.entries()) {
-    proposeWhole(call.node, job.command, commandEffect(job.command), (outcome) => {
+    const end = (outcome: Outcome<QueueResult>): void => {
       const item = handleOutcome(call, job, outcome, changes);
       items[at] = item instanceof ErrorReply ? `{"error":${item.body}}` : `{"recorded":${item}}`;
       left -= 1;
@@ -56,6 +72,10 @@ function proposeEach(call: Call, jobs: readonly JobRequest[]): undefined {
       if (isAllRefused && outcome.kind === 'refused')
         retryOrFail(call, outcome.reason, () => proposeEach(call, jobs));
       else call.respond(jsonTextReply(200, `{"jobs":[${items.join(',')}]}`));
+    };
+    proposeWhole(call.node, job.command, commandEffect(job.command), (outcome) => {
+      const isRecorded = outcome.kind === 'committed' && outcome.result.ok;
+      afterChildren(call, job, isRecorded, () => end(outcome));
     });
   }
 }
