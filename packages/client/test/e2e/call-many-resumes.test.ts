@@ -7,6 +7,8 @@ import { TestProxy } from '@rrmq/test-support/test-proxy';
 import { PATIENCE_MS, until } from '@rrmq/test-support/until';
 
 const WAIT = { timeoutMs: PATIENCE_MS };
+/** The results of fewer children can come with the changes of their step, without a download. */
+const LISTED = 101;
 const quiet = { onError: () => undefined };
 
 let queue: EmbeddedQueue;
@@ -64,7 +66,7 @@ describe('a resumed job.callMany', () => {
     answer(({ body }) => ({ ids: [body], at: new Date(0), long: 2n ** 63n + 1n }));
     const seen: unknown[] = [];
     const id = await start(async (job) => {
-      for (const [name, length] of Object.entries({ wide: 1500, a: 1, b: 1 })) {
+      for (const [name, length] of Object.entries({ wide: 1500, a: LISTED, b: LISTED })) {
         const bodies = Array.from({ length }, (_, index) => index);
         const results = (await job.callMany(name, 'children', bodies)) as { ids: number[] }[];
         if (name === 'wide') seen.push(structuredClone([results.length, results.at(-1)]));
@@ -142,7 +144,7 @@ describe('a resumed job.callMany', () => {
 
   it('gets the results of the restored cluster', async () => {
     const id = await start(async (job) => {
-      const results = await job.callMany('rows', 'children', [1]);
+      const results = await job.callMany('rows', 'children', Array(LISTED).fill(1));
       await job.waitForSignal('go');
       return results;
     });
@@ -158,7 +160,7 @@ describe('a resumed job.callMany', () => {
     await client.backup.restore([backup], { paused: false });
     answer(() => 'restored');
     await resume(id, 'go');
-    expect(await finish(id)).toEqual(['restored']);
+    expect(await finish(id)).toEqual(Array(LISTED).fill('restored'));
     expect(downloads).toEqual(['rows', 'rows']);
   });
 });
