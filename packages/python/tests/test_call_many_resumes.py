@@ -122,9 +122,31 @@ def test_a_truncated_page_is_downloaded_again(
         return response
 
     monkeypatch.setattr(Transport, "request", truncate)
-    with topic.start(lambda job: job.call_many("rows", target, [1, 2])), target.start(lambda job: job.body):
-        assert topic.wait_for(topic.publish(None).id, timeout=TIMEOUT) == [1, 2]
+    # Small results would come with the changes of the step.
+    rows = ["a" * 20_000, "b" * 20_000]
+    with topic.start(lambda job: job.call_many("rows", target, rows)), target.start(lambda job: job.body):
+        assert topic.wait_for(topic.publish(None).id, timeout=TIMEOUT) == rows
     assert not lengths
+
+
+def test_a_small_call_needs_no_request_for_its_children_or_their_results(
+    topic: rrmq.Topic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request, paths = Transport.request, []
+
+    def track(self: Transport, path: str, *args: Any, **options: Any) -> Any:
+        paths.append(path)
+        return request(self, path, *args, **options)
+
+    monkeypatch.setattr(Transport, "request", track)
+    rows = ['"é"', 2**70, 1e20]
+    with topic.start(lambda job: repr(job.call_many("rows", target, rows)), idle=TIMEOUT):
+        id = topic.publish(None).id
+        # A child that finishes before the response to the step would leave no change to wait for.
+        until(lambda: any(path.endswith("/steps/changes") for path in paths))
+        with target.start(lambda job: job.body):
+            assert topic.wait_for(id, timeout=TIMEOUT) == repr(rows)
+    assert [path for path in paths if "/children" in path] == []
 
 
 STEP = Step("rows", "calls", "completed", 1, b"null", {})

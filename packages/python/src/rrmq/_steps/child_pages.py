@@ -7,7 +7,8 @@ redrive or a move replaces the whole journal.
 
 from dataclasses import dataclass, field
 
-from .journal import Step
+from .._common.json import Json
+from .journal import Journal, Step
 
 # The total size of the pages that a worker keeps.
 CACHED_BYTES_MAX = 32 * 1024 * 1024
@@ -48,6 +49,14 @@ class ChildPages:
         job.size_bytes = size
         self._jobs[id] = job
         self._size_bytes += size
+
+    def keep_listed(self, id: str, journal: Journal, changes: Json) -> None:
+        """Keeps the pages that came with a `changes` object, for the steps that the journal took from it."""
+        for listed in changes.get("childLists", ()):
+            fields = changes["steps"][listed["index"]]
+            step = journal.steps.get((False, fields["name"]))
+            if step and step.fields is fields:
+                self.keep(id, step, 0, listed["json"].encode())
 
     def forget(self, id: str) -> None:
         if job := self._jobs.pop(id, None):

@@ -12,6 +12,9 @@ from .journal import Step, is_over_limit
 # The pause after a full or paused topic has refused a page. It doubles until the topic takes a child.
 PAUSE_SECONDS_MIN = 0.05
 PAUSE_SECONDS_MAX = 2.0
+# The largest fan-out that goes with its step. A request of its own adds little to the cost of a larger one.
+SMALL_CHILDREN_MAX = 100
+SMALL_BYTES_MAX = 65_536
 
 
 class FanOut:
@@ -37,6 +40,12 @@ class FanOut:
     @property
     def is_published(self) -> bool:
         return self.published >= self.total
+
+    @property
+    def is_small(self) -> bool:
+        return (
+            0 < len(self.messages) <= SMALL_CHILDREN_MAX and sum(map(len, self.messages)) <= SMALL_BYTES_MAX
+        )
 
     def arrange(self, recorded: str) -> None:
         """Moves each message to the index of its child, given the recorded digests."""
