@@ -7,7 +7,8 @@ import { poll, WAIT_MS_MAX } from '../waiting.ts';
 import { measureCost, type Pair, type Setting, type Side } from './pair.ts';
 import { runPython } from './program-pairs.ts';
 
-const ROWS = 10;
+/** The results of fewer children would come with the changes of their step, without a request. */
+const ROWS = 101;
 
 interface Loop {
   readonly children: string;
