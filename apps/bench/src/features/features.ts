@@ -10,6 +10,7 @@ import { loadConnect } from '../load/queue-client.ts';
 import { PACKAGE_DIRECTORY, type Run } from '../run.ts';
 import { BATCH_PAIRS } from './batch-pairs.ts';
 import { CHUNK_PAIRS } from './chunk-pairs.ts';
+import { FAN_OUT_PAIRS } from './fan-out-pairs.ts';
 import type { Pair, Setting } from './pair.ts';
 import { PROGRAM_PAIRS } from './program-pairs.ts';
 import { RESULT_PAIRS } from './result-pairs.ts';
@@ -20,6 +21,7 @@ const PAIRS = {
   ...SDK_PAIRS,
   ...BATCH_PAIRS,
   ...CHUNK_PAIRS,
+  ...FAN_OUT_PAIRS,
   ...PROGRAM_PAIRS,
   ...RESULT_PAIRS,
   ...SLOT_PAIRS,
