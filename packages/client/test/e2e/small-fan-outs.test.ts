@@ -44,7 +44,10 @@ afterEach(async () => {
 async function run(handler: Handler<unknown>): Promise<unknown[]> {
   worker.topic('parents').consume(handler, { idleMs: PATIENCE_MS });
   const { id } = await client.topic('parents').publish(null);
-  await until('the parent waits', () => paths.some((path) => path.endsWith('/steps/changes')));
+  // A parent that waits for room repeats its children instead of polling.
+  await until('the parent waits', () =>
+    paths.some((path) => /\/steps\/(?:changes|children)$/.test(path)),
+  );
   const started: unknown[] = [];
   const echo: Handler<unknown> = ({ body }) => {
     started.push(body);
