@@ -37,7 +37,8 @@ class ChangePoller {
 
   async #send(topic: string, items: readonly string[]): Promise<(Polled | undefined)[]> {
     const waitMs = this.#longPolls < POLLS_MAX ? POLL_MS_MAX : 0;
-    const text = `{"jobs":[${items.join(',')}],"waitMs":${waitMs}${HAS_FAST_PATHS ? ',"withChildren":true' : ''}}`;
+    let text = `{"jobs":[${items.join(',')}],"waitMs":${waitMs}}`;
+    if (HAS_FAST_PATHS) text = `${text.slice(0, -1)},"withChildren":true}`;
     this.#longPolls += Math.sign(waitMs);
     try {
       const request = { name: 'getStepChanges', topic, text } as const;
