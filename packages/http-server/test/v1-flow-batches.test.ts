@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { parseBody, publishFlowBodySchema } from '@rrmq/contract/internal';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseFlowBody } from '../src/calls/flows/flow-fast-path.ts';
 import { JsonBytes } from '../src/json/parse-json.ts';
 import { TopicCalls, bearerOf, json, refusal } from './support/v1-topic-calls.ts';

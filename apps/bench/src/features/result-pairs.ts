@@ -15,10 +15,10 @@ const returnInJavaScript =
     const at = form === 'typed' ? new Date() : new Date().toISOString();
     const rows = times(size, (id) => ({ id, name: 'customer', tags: ['new'], at }));
     const topic = setting.client.topic(setting.topic);
-    await using _worker = topic.consume(() => rows);
+    const worker = topic.consume(() => rows);
     const call = async (): Promise<void> =>
       checkCount('rows', ((await topic.publishAndWait({})) as unknown[]).length, size);
-    return await measureCost(setting, () => callEach(CALLS, 1, call));
+    return measureCost(setting, () => callEach(CALLS, 1, call)).finally(() => worker.stop());
   };
 
 const returnInPython =

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PublishFlowBatch } from '../../src/commands/flow-batch.ts';
 import type { Step } from './history.ts';
 import { someFlow, someJobSteps } from './some-jobs.ts';
