@@ -106,7 +106,7 @@ class FlowBatcher {
     [this.#open, this.#steps, this.#chars] = [[], 0, 0];
     if (second === undefined) first.resolve(undefined);
     // A caller sends its own request in a microtask too, so this request cannot overtake an earlier one.
-    else queueMicrotask(() => void this.#send(batch, first.call.scope));
+    else void Promise.resolve().then(() => this.#send(batch, first.call.scope));
   }
 
   async #send(batch: readonly PendingFlow[], scope: CallScope): Promise<void> {

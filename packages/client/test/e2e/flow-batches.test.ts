@@ -1,4 +1,13 @@
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import {
+  afterAll,
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  it,
+  jest,
+} from '@jest/globals';
 import { type PublishFlowOptions, type RrmqClient, connect } from '@rrmq/client';
 import { type EmbeddedQueue, readyBodies, startEmbedded } from '@rrmq/test-support/embedded';
 import { until } from '@rrmq/test-support/until';
@@ -29,6 +38,7 @@ beforeEach(async () => {
   client = connect(proxy.url, { timeoutMs: 600_000, answerTimeoutMs: 60_000 });
 });
 afterEach(async () => {
+  jest.useRealTimers();
   await client.close();
   proxy[Symbol.dispose]();
 });
@@ -117,6 +127,12 @@ describe('concurrent flows', () => {
     await Promise.all([publish(0), publish(1)]);
     await Promise.all([publish(2), publish(3)]);
     expect([refused, requestSizes()]).toEqual([1, [1, 1, 1, 1]]);
+  });
+
+  it('are published while a test uses fake timers', async () => {
+    jest.useFakeTimers();
+    await Promise.all([publish(0), publish(1)]);
+    expect(requestSizes()).toEqual([2]);
   });
 
   it('are published before the client closes', async () => {
