@@ -2,8 +2,9 @@ import { FLOWS_PER_BATCH_MAX, type FlowPublished } from '@rrmq/contract/internal
 import { RrmqError } from '../common/error.ts';
 import { coalesce } from '../platform/delay.ts';
 import { performance } from '../platform/timers.ts';
-import type { ApiCaller } from '../transport/api-caller.ts';
+import type { ApiCaller, V1Request } from '../transport/api-caller.ts';
 import type { CallScope } from '../transport/call-scope.ts';
+import { holdBack, sendHeldBack } from '../transport/held-back.ts';
 
 /** A larger flow gains little from sharing a request. This limit also keeps a batch within the limit on dependencies. */
 const FLOW_STEPS_MAX = 50;
@@ -20,8 +21,8 @@ const REFUSED_MS = 60_000;
 
 /** One call of `flows.publish()`. */
 export interface FlowCall {
-  /** The body of a request that publishes only this flow. */
-  readonly text: string;
+  /** The request that publishes only this flow. */
+  readonly request: V1Request<'publishFlow'> & { readonly text: string };
   readonly steps: number;
   /** The length of the flow, with a copy of its options for each step, because the steps inherit its attributes. */
   readonly chars: number;
@@ -53,9 +54,6 @@ export function publishInBatch(api: ApiCaller, call: FlowCall): Promise<FlowPubl
   return batcher.add(call);
 }
 
-/** Returns whether a flow is waiting for the end of the event loop iteration. */
-export const hasUnsentFlows = (api: ApiCaller): boolean => batchers?.get(api)?.isEmpty === false;
-
 /**
  * Combines the flows of one event loop iteration into a request with one idempotency key, and starts all requests in
  * call order. Each flow in a batch succeeds or fails alone, so a full or paused topic delays no other flow.
@@ -66,23 +64,21 @@ class FlowBatcher {
   #steps = 0;
   #chars = 0;
   #refusedUntilMs = 0;
-  readonly #schedule = coalesce(() => this.#flush());
+  readonly #sendOpen = (): void => this.#flush();
+  readonly #schedule = coalesce(() => sendHeldBack(this.#api));
 
   constructor(api: ApiCaller) {
     this.#api = api;
   }
 
-  get isEmpty(): boolean {
-    return this.#open.length === 0;
-  }
-
   add(call: FlowCall): Promise<FlowPublished | undefined> {
     const { needsOwnRequest, steps, chars, startedMs } = call;
     const isAlone = needsOwnRequest || steps > FLOW_STEPS_MAX || startedMs < this.#refusedUntilMs;
-    if (isAlone || !this.#fits(call)) this.#flush();
-    if (isAlone) return Promise.resolve(undefined);
+    if (isAlone) return this.#sendAlone(call);
+    if (!this.#fits(call)) this.#flush();
     this.#steps += steps;
     this.#chars += chars;
+    holdBack(this.#api, this.#sendOpen);
     this.#schedule();
     return new Promise((resolve, reject) => void this.#open.push({ call, resolve, reject }));
   }
@@ -104,14 +100,17 @@ class FlowBatcher {
     if (first === undefined) return;
     const batch = this.#open;
     [this.#open, this.#steps, this.#chars] = [[], 0, 0];
-    if (second === undefined) first.resolve(undefined);
-    // A caller sends its own request in a microtask too, so this request cannot overtake an earlier one.
-    else void Promise.resolve().then(() => this.#send(batch, first.call.scope));
+    if (second === undefined) this.#sendAlone(first.call).then(first.resolve, first.reject);
+    else void this.#send(batch, first.call.scope);
+  }
+
+  async #sendAlone({ request, scope }: FlowCall): Promise<FlowPublished> {
+    return (await this.#api.call(request, scope)).body;
   }
 
   async #send(batch: readonly PendingFlow[], scope: CallScope): Promise<void> {
     try {
-      const text = `{"flows":[${batch.map(({ call }) => call.text).join(',')}]}`;
+      const text = `{"flows":[${batch.map(({ call }) => call.request.text).join(',')}]}`;
       const { body } = await this.#api.call({ name: 'publishFlowBatch', text }, scope);
       for (const [at, { resolve }] of batch.entries()) resolve(body.flows[at]?.published);
     } catch (error) {

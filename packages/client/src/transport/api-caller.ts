@@ -17,6 +17,7 @@ import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallScope } from './call-scope.ts';
 import type { Hold } from './connection.ts';
+import { sendHeldBack } from './held-back.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { type ReceiveLane, ReceiveLanes } from './receive-lane.ts';
 import { type RepeatHeaders, RepeatGuard, describeSubject } from './repeat-guard.ts';
@@ -149,8 +150,8 @@ export class ApiCaller {
   /** URLs of the nodes that have advertised support for the binary format (`BYTES_CODING`). */
   readonly #bytesNodes = new Set<string>();
   readonly lanes = new ReceiveLanes();
-  /** Sends the calls that wait to share a request, if there are any. No later request may overtake them. */
-  sendHeldBack: (() => void) | undefined;
+  /** Set while calls wait to share a request. It is only declared, so that the web build omits it. */
+  declare heldBack: Set<() => void> | undefined;
   /** Number of requests in `call` that are not long polls. */
   #calls = 0;
   /**
@@ -180,7 +181,7 @@ export class ApiCaller {
   get isSending(): boolean {
     return (
       HAS_EMBEDDED_QUEUE &&
-      (this.#calls > 0 || this.pending.hasPublishes || this.sendHeldBack !== undefined)
+      (this.#calls > 0 || this.pending.hasPublishes || this.heldBack !== undefined)
     );
   }
 
@@ -421,7 +422,7 @@ export class ApiCaller {
     scope: CallScope,
     guard: RepeatGuard | undefined,
   ): Promise<Value> {
-    if (HAS_FAST_PATHS) this.sendHeldBack?.();
+    if (HAS_FAST_PATHS) sendHeldBack(this);
     if (guard === undefined) return this.#caller.run(operation, scope);
     const guarded: Operation<Value> = {
       ...operation,

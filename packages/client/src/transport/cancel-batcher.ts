@@ -9,6 +9,7 @@ import { randomUUID } from '../platform/runtime.ts';
 import { performance, setImmediate } from '../platform/timers.ts';
 import type { ApiCaller } from './api-caller.ts';
 import type { CallScope } from './call-scope.ts';
+import { holdBack, sendHeldBack } from './held-back.ts';
 import { REFUSED_MS } from './job-batcher.ts';
 import { RepeatGuard, describeSubject, readClocks } from './repeat-guard.ts';
 
@@ -51,8 +52,8 @@ export class CancelBatcher {
 
   /** Waits for the end of the event loop iteration only while other cancels are in flight, so that a lone one is not delayed. */
   #schedule(): void {
-    const flush = (): void => this.#flush();
-    this.#api.sendHeldBack = flush;
+    holdBack(this.#api, () => this.#flush());
+    const flush = (): void => sendHeldBack(this.#api);
     if (this.#batchesInFlight > 0) setImmediate(flush);
     else void Promise.resolve().then(flush);
   }
@@ -60,7 +61,6 @@ export class CancelBatcher {
   #flush(): void {
     const byTopic = this.#byTopic;
     this.#byTopic = new Map();
-    this.#api.sendHeldBack = undefined;
     for (const [topic, pending] of byTopic)
       while (pending.length > 0) void this.#send(topic, pending.splice(0, JOBS_PER_BATCH_MAX));
   }

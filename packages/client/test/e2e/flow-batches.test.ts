@@ -110,6 +110,19 @@ describe('concurrent flows', () => {
     expect(sent).toEqual(numbers(5).map((body) => `"body":${body}`));
   });
 
+  it.each([1, 2])('are not overtaken by a later job with their key (%i flows)', async (count) => {
+    const sent: string[] = [];
+    const intercept = proxy.intercept;
+    await Promise.all(numbers(2).map(() => client.topics.get(topic)));
+    proxy.intercept = (exchange) => {
+      sent.push(exchange.path);
+      return intercept(exchange);
+    };
+    const flows = numbers(count).map((body) => publish(body, { key: 'k' }));
+    await Promise.all([...flows, client.topic(topic).publish(count, { key: 'k' })]);
+    expect(sent).toEqual([expect.stringMatching('/v1/flows'), `/v1/topics/${topic}/messages`]);
+  });
+
   it('are split into requests that a node accepts', async () => {
     await Promise.all(numbers(250).map((body) => publish(body)));
     expect(requestSizes().toSorted((a, b) => a - b)).toEqual([50, 100, 100]);
