@@ -2,6 +2,7 @@
 
 import asyncio
 import threading
+import time
 from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Any
@@ -128,6 +129,23 @@ async def test_a_finished_task_leaves_nothing_on_the_applications_loop(jobs: rrm
     rrmq.start_tasks()
     await finish(jobs, await work.aenqueue())
     assert asyncio.all_tasks() <= before
+
+
+def test_an_asyncio_task_that_a_job_creates_last_starts_before_the_job_ends(
+    jobs: rrmq.Topic, target: rrmq.Topic
+) -> None:
+    async def notify() -> None:
+        # This gives the job's thread the time to end the job, if it may.
+        time.sleep(0.2)
+        work.job.publish(target, "done")
+
+    @jobs.task(name="work")
+    async def work() -> None:
+        asyncio.ensure_future(notify()).add_done_callback(id)
+
+    rrmq.start_tasks()
+    jobs.wait_for(work.enqueue().id, timeout=TIMEOUT)
+    assert [each.body for each in target.peek()] == ["done"]
 
 
 @pytest.mark.anyio

@@ -225,7 +225,8 @@ class _Call:
         is_exiting = isinstance(error, KeyboardInterrupt) and current_thread() is main_thread()
         if is_exiting or (self.sentinel and self.sentinel.waiter.cancelled()):
             self.note_shutdown()
-        self.end(value, error)
+        # The callbacks and tasks that the work has just scheduled may still use its job.
+        self.loop.call_soon(self.end, value, error)
         try:
             if error is not None and is_exiting:
                 raise error
