@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from functools import partial
+from importlib.util import find_spec, module_from_spec
 from pathlib import Path
 from typing import Any, Literal, NamedTuple
 from zoneinfo import ZoneInfo
@@ -452,6 +453,16 @@ def test_a_schema_and_a_flow_get_the_types(client: rrmq.Client, target: rrmq.Top
 def test_a_standard_class_is_recorded_as_if_its_text_had_been_tried(value):
     rows = [{"id": 1, "value": value, "last": value}]
     assert encode_result(rows) == encode_result(rows, json.loads(to_json(rows)))
+
+
+def test_a_date_is_restored_if_the_sdk_was_imported_under_a_frozen_clock(monkeypatch):
+    # Like freezegun, this replaces the class with a subclass that has another name.
+    fake = type("FakeDate", (date,), {})
+    spec = find_spec(encode_result.__module__)
+    with monkeypatch.context() as patch:
+        patch.setattr("datetime.date", fake)
+        spec.loader.exec_module(writer := module_from_spec(spec))
+    assert writer.encode_result([fake(2030, 1, 1)]) == encode_result([date(2030, 1, 1)])
 
 
 def test_only_brackets_outside_of_strings_count_toward_the_depth():

@@ -69,12 +69,13 @@ TEXT_TYPES: dict[str, tuple[type, Callable[[str], Any]]] = {
 }
 
 # The text of these exact classes always restores its value, so it needs no trial. That of a subclass may not.
-_TEXT_FORMS: dict[type, Callable[[Any], str]] = {
-    Decimal: str,
-    UUID: str,
-    datetime: datetime.isoformat,
-    date: date.isoformat,
-    time: time.isoformat,
+# The names are spelled out, because freezegun replaces classes with ones that have other names.
+_TEXT_FORMS: dict[type, tuple[str, Callable[[Any], str]]] = {
+    Decimal: ("Decimal", str),
+    UUID: ("UUID", str),
+    datetime: ("datetime", datetime.isoformat),
+    date: ("date", date.isoformat),
+    time: ("time", time.isoformat),
 }
 
 
@@ -180,8 +181,9 @@ class _Writer:
         if kind in JSON_SCALARS:
             self._position += 1
             return value
-        if to_text := _TEXT_FORMS.get(kind):
-            self._take(_add_zone_name(kind.__name__, value))
+        if text_form := _TEXT_FORMS.get(kind):
+            name, to_text = text_form
+            self._take(_add_zone_name(name, value))
             return to_text(value)
         if kind is Missing:
             raise ContainsMissing(value)
