@@ -19,7 +19,7 @@ from test_django_tasks import App, app, project, reach
 
 import rrmq
 from rrmq._transport.transport import Transport
-from rrmq.django.tasks import enqueue_on_commit, options
+from rrmq.django.tasks import Backend, enqueue_on_commit, options
 
 __all__ = ["app", "project"]
 
@@ -58,6 +58,20 @@ def test_consecutive_tasks_of_one_queue_share_a_request(app: App, requests: list
     assert (list_published(app), list_published(app, "slow")) == ([1, 2, 3, 4, 5], [6])
     assert [each.id for each in results] == ids and all(each.enqueued_at for each in results)
     assert [app.backend.get_result(id).args for id in ids] == [[1], [2], [4], [5], [6]]
+
+
+def test_a_task_goes_to_the_topic_that_a_subclass_returns(app: App, monkeypatch: pytest.MonkeyPatch) -> None:
+    class Renaming(Backend):
+        def get_topic(self, queue_name: str = "default") -> rrmq.Topic:
+            return super().get_topic(f"renamed.{queue_name}")
+
+    monkeypatch.setattr(app.tasks, "Renaming", Renaming, raising=False)
+    app.configure(path="billing.tasks.Renaming")
+    app.tasks.echo.enqueue(1)
+    with transaction.atomic("orders"):
+        app.tasks.echo.enqueue(2)
+        app.tasks.echo.enqueue(3)
+    assert list_published(app) == [1, 2, 3]
 
 
 def flagged(value: object = None, *, flag: bool = False) -> None: ...

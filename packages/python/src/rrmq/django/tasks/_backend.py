@@ -80,12 +80,10 @@ _KEYS = dict.fromkeys(
 _uncommitted: WeakValueDictionary[str, Call] = WeakValueDictionary()
 
 
-def _create_topic(client: Client, name: str) -> Topic:
+# A topic has no state of its own, so all instances of the backend can share it.
+@lru_cache(maxsize=256)
+def _recall_topic(client: Client, name: str) -> Topic:
     return QueueTopic(client, TopicCodec(name, has_tasks=True))
-
-
-# The backend only publishes with these topics, so all of its instances can share them.
-_recall_topic = lru_cache(maxsize=256)(_create_topic)
 
 
 class _Outgoing:
@@ -236,7 +234,7 @@ class Backend(BaseTaskBackend):
 
         They do not check the secret part of that ID, so call `get_result` first if a user has sent it.
         """
-        return _create_topic(get_client(), self._prefix + queue_name)
+        return _recall_topic(get_client(), self._prefix + queue_name)
 
     def start_workers(self, queues: Iterable[str] = (), **options: Unpack[WorkerOptions]) -> list[Worker]:
         """Starts one worker for each of `queues`, or for every queue.
@@ -340,15 +338,12 @@ class Backend(BaseTaskBackend):
         ]
         return [name.removeprefix(self._prefix) for name in names if name.startswith(self._prefix)]
 
-    def _find_topic(self, call: Call) -> Topic:
-        return _recall_topic(get_client(), self._prefix + call.task.queue_name)
-
     def _encode(self, call: Call, message: Message[Json]) -> bytes:
-        return self._find_topic(call)._codec.encode(message, {})
+        return self.get_topic(call.task.queue_name)._codec.encode(message, {})
 
     def _with_topic(self, call: Call, use: Callable[[Topic], T]) -> T:
         """Creates the topic only if it is missing, which saves a request and needs no `manage` scope."""
-        topic = self._find_topic(call)
+        topic = self.get_topic(call.task.queue_name)
         try:
             return use(topic)
         except RrmqError as error:
