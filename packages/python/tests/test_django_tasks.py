@@ -287,6 +287,13 @@ def test_a_deferred_task_waits_for_its_time(app: App, kind: str) -> None:
     assert moment - timedelta(milliseconds=20) < reach(result).started_at < moment + timedelta(minutes=5)
 
 
+def test_a_retry_succeeds_without_time_zone_support(app: App) -> None:
+    app.stack.enter_context(override_settings(USE_TZ=False, TIME_ZONE="Asia/Tokyo"))
+    app.start()
+    result = reach(app.tasks.flaky.enqueue(1))
+    assert (result.status, result.attempts, result.started_at.tzinfo) == ("SUCCESSFUL", 2, None)
+
+
 def test_a_unique_id_holds_until_its_task_has_finished(app: App) -> None:
     tasks, seen = app.tasks, app.record_signals()
     first = tasks.send_receipt.enqueue(7, {"id": 3})
