@@ -450,22 +450,24 @@ def test_a_schema_and_a_flow_get_the_types(client: rrmq.Client, target: rrmq.Top
     ],
     ids=repr,
 )
-def test_a_standard_class_is_recorded_as_if_its_text_had_been_tried(value):
+def test_a_standard_class_is_recorded_as_if_its_text_had_been_tried(value: object) -> None:
     rows = [{"id": 1, "value": value, "last": value}]
     assert encode_result(rows) == encode_result(rows, json.loads(to_json(rows)))
 
 
-def test_a_date_is_restored_if_the_sdk_was_imported_under_a_frozen_clock(monkeypatch):
+def test_a_date_is_restored_if_the_sdk_was_imported_under_a_frozen_clock(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     # Like freezegun, this replaces the class with a subclass that has another name.
     fake = type("FakeDate", (date,), {})
-    spec = find_spec(encode_result.__module__)
+    spec: Any = find_spec(encode_result.__module__)
     with monkeypatch.context() as patch:
         patch.setattr("datetime.date", fake)
         spec.loader.exec_module(writer := module_from_spec(spec))
     assert writer.encode_result([fake(2030, 1, 1)]) == encode_result([date(2030, 1, 1)])
 
 
-def test_only_brackets_outside_of_strings_count_toward_the_depth():
+def test_only_brackets_outside_of_strings_count_toward_the_depth() -> None:
     text = '[{"\\' * 2000
     assert json.loads(encode_result(text).data) == text
     assert json.loads(encode_result([{text: [text]}] * 2).data) == [{text: [text]}] * 2
