@@ -59,7 +59,7 @@ const compression = (
     minify(code, {
       module: true,
       ecma: 2022,
-      compress: { passes: 3, ...compress },
+      compress: { passes: 3, keep_fargs: false, ...compress },
       // publint overlooks a minified `export` and would mistake the file for CommonJS.
       format: { preamble: 'export {};' },
       sourceMap: true,

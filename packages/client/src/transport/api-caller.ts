@@ -220,7 +220,7 @@ export class ApiCaller {
     scope: CallScope,
     guard: RepeatGuard | undefined = createGuard(request),
   ): Promise<V1Success<Name>> {
-    const { name, params = {}, shouldRetry, earlierError } = request;
+    const { name, params = {} } = request;
     fillPath(routes[name].path, params);
     // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
@@ -231,9 +231,11 @@ export class ApiCaller {
       ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
       return tried;
     };
-    const needsLeader = !routes[name].isLocal;
+    const operation = { name, attempt, needsLeader: !routes[name].isLocal };
     const called = this.#run(
-      { name, attempt, needsLeader, shouldRetry, earlierError },
+      HAS_FAST_PATHS
+        ? { ...operation, shouldRetry: request.shouldRetry, earlierError: request.earlierError }
+        : operation,
       scope,
       guard,
     );
