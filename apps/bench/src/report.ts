@@ -20,6 +20,7 @@ const SECTIONS = {
   'real-one-node': `${BULLMQ} ${REAL} --rounds 4 --nodes 1`,
   'real-long-window': `${BULLMQ} ${REAL} --rounds 4 --nodes 1 --dedup-ms 300000`,
   light: `${LIGHT} --peers bullmq-replicas`,
+  'light-one-node': `${LIGHT} --nodes 1`,
   'light-new': LIGHT_NEW,
   idle: IDLE,
   'idle-one-node': `${IDLE} --nodes 1`,
