@@ -1,4 +1,4 @@
-import type { BatchChoice, QueueView } from '../views/queue-view.ts';
+import type { BatchChoice, BatchSearch, QueueView } from '../views/queue-view.ts';
 import { DueTimers, type DueTimersOptions } from './due-timers.ts';
 import type { ReceiveRequest } from './waiter-queue.ts';
 
@@ -26,12 +26,12 @@ export class FillingBatches {
   /** Returns the batch that a request may lease now. If a batch is not due yet, `onDue` reports when to ask again. */
   find(
     { topic, max, fillMs = 0 }: BatchTerms,
-    taken: readonly BatchChoice[] = [],
+    { taken = [], isSettling = false }: Partial<Pick<BatchSearch, 'taken' | 'isSettling'>> = {},
   ): BatchChoice | undefined {
     const { group, queue } = this.#options;
     const now = group.logTime();
     if (now === undefined || taken.length >= BATCHES_IN_FLIGHT_MAX) return undefined;
-    const batch = queue.findDueBatch(topic, { max, fillMs, now, taken });
+    const batch = queue.findDueBatch(topic, { max, fillMs, now, taken, isSettling });
     if (batch === undefined || batch.at <= now) return batch?.choice;
     this.timers.set(topic, batch.at, batch.at - now);
     return undefined;

@@ -15,6 +15,18 @@ export class GroupBounds {
   #count = Infinity;
   #first = Infinity;
   #publishedAt = -Infinity;
+  #priority: number | undefined;
+
+  /** Whether all ready messages are known to have the same priority, including those of blocked keys. */
+  get hasOnePriority(): boolean {
+    return this.#priority !== undefined;
+  }
+
+  /** Notes the priority of a message that becomes ready. `isFirst` means that no other is ready. */
+  notePriority(priority: number, isFirst: boolean): void {
+    if (isFirst) this.#priority = priority;
+    else if (priority !== this.#priority) this.#priority = undefined;
+  }
 
   /** Notes a group that has grown or has become deliverable. */
   note(count: number, first: number): void {

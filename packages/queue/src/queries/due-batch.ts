@@ -21,7 +21,7 @@ export const FILLING_KEYS_MAX = 1000;
 export function findDueBatch(
   state: QueueState,
   topic: Topic,
-  { max, fillMs, now, taken }: BatchSearch,
+  { max, fillMs, now, taken, isSettling }: BatchSearch,
 ): DueBatch | undefined {
   // In a topic that takes turns, the leader applies the rates to the batch that this search chooses.
   const takesTurns = findTurnOwner(state, topic) !== undefined;
@@ -36,6 +36,8 @@ export function findDueBatch(
   // The key of such a batch is not known yet.
   if (taken.some(({ kind }) => kind === 'next')) return undefined;
   const bounds = readable(topic.ready.bounds);
+  // The key that a command leases or unblocks may have a further batch with a higher priority.
+  if ((isSettling || taken.length > 0) && !bounds.hasOnePriority) return undefined;
   const notBefore = bounds.findNotBefore(max, fillMs);
   if (notBefore > now) return { ...next, at: Math.min(notBefore, urgentAt) };
   const takenKeys = new Set(taken.map((each) => (each.kind === 'key' ? each.key : undefined)));

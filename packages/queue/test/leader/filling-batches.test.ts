@@ -113,6 +113,27 @@ describe('a request for a batch by key', () => {
     expect(world.machine.appliedIndex - before).toBe(1);
   });
 
+  it('leases no batch ahead of a higher priority that its settlements unblock', async () => {
+    const world = await MachineWorld.start();
+    publish(world, 'bbb');
+    world.publish([...'123456'], { key: 'a', priority: 9 });
+    world.settle();
+    const { outcome } = settled(world, world.receive(FILLING));
+    const deliveries = outcome?.kind === 'received' ? outcome.deliveries : [];
+    const settle = deliveries.map(({ token }) => ({ action: 'ack', token }) as const);
+    expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('aaa');
+  });
+
+  it('leases no batch ahead of a higher priority that has a batch in flight', async () => {
+    const world = await MachineWorld.start();
+    publish(world, 'bbb');
+    world.publish([...'123456'], { priority: 9 });
+    world.settle();
+    const opens = [1, 2, 3].map(() => world.receive(FILLING));
+    world.settle();
+    expect(opens.map(keysOf)).toEqual(['---', '---', 'bbb']);
+  });
+
   it('stops waiting two seconds before a message expires', async () => {
     const world = await MachineWorld.start();
     const open = world.receive(FILLING);
