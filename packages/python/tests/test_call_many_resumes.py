@@ -1,5 +1,6 @@
 """What a worker keeps of the results of `call_many` between the runs of a job."""
 
+import asyncio
 import re
 from dataclasses import replace
 from typing import Any
@@ -147,6 +148,31 @@ def test_a_small_call_needs_no_request_for_its_children_or_their_results(
         with target.start(lambda job: job.body):
             assert topic.wait_for(id, timeout=TIMEOUT) == repr(rows)
     assert [path for path in paths if "/children" in path] == []
+
+
+@pytest.mark.anyio
+async def test_a_small_call_does_not_enlarge_a_large_request(
+    async_topic: rrmq.AsyncTopic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    request, sizes = Transport.request, []
+
+    async def track(self: Transport, path: str, *args: Any, **options: Any) -> Any:
+        if path.endswith("/steps"):
+            sizes.append(len(args[0]))
+            # The calls that follow the first one must share a request.
+            await asyncio.sleep(0.2)
+        return await request(self, path, *args, **options)
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        first, large = job.call("first", target.name, 1), job.call("text", target.name, "x" * 990_000)
+        await asyncio.gather(first, large, job.call_many("rows", target.name, ["y" * 1000] * 60))
+
+    monkeypatch.setattr(Transport, "request", track)
+    with target.start(lambda job: None):
+        async with async_topic.start(handle):
+            await async_topic.wait_for((await async_topic.publish(None)).id, timeout=TIMEOUT)
+    # A proxy such as nginx refuses a larger request by default.
+    assert 990_000 < max(sizes) < 1_048_576
 
 
 STEP = Step("rows", "calls", "completed", 1, b"null", {})

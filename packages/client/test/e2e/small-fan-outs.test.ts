@@ -14,18 +14,20 @@ let worker: RrmqClient;
 let proxy: TestProxy;
 let paths: string[];
 let lostResponses: number;
+let largestRequest: number;
 
 beforeEach(async () => {
   queue = await startEmbedded();
   client = connect(queue.url, WAIT);
   await client.topics.create('parents', { retention: { maxMessages: 100 }, maxFailures: 1 });
   await client.topics.create('children');
-  [paths, lostResponses] = [[], 0];
+  [paths, lostResponses, largestRequest] = [[], 0, 0];
   proxy = await new TestProxy(queue.url).listen();
   proxy.intercept = async ({ path, body, response, forward, respond }) => {
     // A client that knows the node's own URL could bypass the proxy.
     if (path === '/v1/cluster') return response.writeHead(404).end();
     paths.push(path);
+    largestRequest = Math.max(largestRequest, body.length);
     const reply = await forward();
     if (!body.includes('addChildren') || lostResponses-- <= 0) return respond(reply);
     await buffer(reply);
@@ -78,6 +80,20 @@ describe('a small job.callMany', () => {
     await client.topics.update('children', { limits: { maxMessages: 2 } });
     const rows = [1, 2, 3, 4, 5];
     expect(await run((job) => job.callMany('rows', 'children', rows))).toEqual(rows);
+  });
+
+  it('does not enlarge a request that has a large result', async () => {
+    const text = 'x'.repeat(990_000);
+    const rows = Array.from({ length: 60 }, () => 'y'.repeat(1000));
+    await run(async (job) => {
+      const [stored] = await Promise.all([
+        job.step('text', () => text),
+        job.callMany('rows', 'children', rows),
+      ]);
+      return stored.length;
+    });
+    // A proxy such as nginx refuses a larger request by default.
+    expect(largestRequest).toBeLessThan(1_048_576);
   });
 
   it('does not overtake the children of an earlier call', async () => {

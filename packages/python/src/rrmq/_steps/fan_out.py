@@ -41,11 +41,10 @@ class FanOut:
     def is_published(self) -> bool:
         return self.published >= self.total
 
-    @property
-    def is_small(self) -> bool:
-        return (
-            0 < len(self.messages) <= SMALL_CHILDREN_MAX and sum(map(len, self.messages)) <= SMALL_BYTES_MAX
-        )
+    def fits_beside(self, update_bytes: int) -> bool:
+        """Returns whether the children may share a request. A proxy could refuse a large sum."""
+        is_few = 0 < len(self.messages) <= SMALL_CHILDREN_MAX
+        return is_few and update_bytes + sum(map(len, self.messages)) <= SMALL_BYTES_MAX
 
     def arrange(self, recorded: str) -> None:
         """Moves each message to the index of its child, given the recorded digests."""
