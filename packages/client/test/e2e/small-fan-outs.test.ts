@@ -82,6 +82,16 @@ describe('a small job.callMany', () => {
     expect(await run((job) => job.callMany('rows', 'children', rows))).toEqual(rows);
   });
 
+  it('publishes no children if it loses a race with cancelLosers at once', async () => {
+    worker.topic('parents').consume(async (job) => {
+      const rows = job.callMany('rows', 'children', [1, 2]);
+      await job.race('first', { rows, cached: Promise.resolve(1) }, { cancelLosers: true });
+    });
+    const { id } = await client.topic('parents').publish(null);
+    await client.topic('parents').waitFor(id, WAIT);
+    expect(await client.topics.get('children')).toMatchObject({ stats: { ready: 0 } });
+  });
+
   it('does not enlarge a request that has a large result', async () => {
     const text = 'x'.repeat(990_000);
     const rows = Array.from({ length: 60 }, () => 'y'.repeat(1000));
