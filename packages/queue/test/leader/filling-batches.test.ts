@@ -116,7 +116,7 @@ describe('a request for a batch by key', () => {
   it('leases no batch ahead of a higher priority that its settlements unblock', async () => {
     const world = await MachineWorld.start();
     publish(world, 'bbb');
-    world.publish([...'123456'], { key: 'a', priority: 9 });
+    world.publish(['1', '2', '3', '4', '5', '6'], { key: 'a', priority: 9 });
     world.settle();
     const { outcome } = settled(world, world.receive(FILLING));
     const deliveries = outcome?.kind === 'received' ? outcome.deliveries : [];
@@ -127,7 +127,7 @@ describe('a request for a batch by key', () => {
   it('leases no batch ahead of a higher priority that has a batch in flight', async () => {
     const world = await MachineWorld.start();
     publish(world, 'bbb');
-    world.publish([...'123456'], { priority: 9 });
+    world.publish(['1', '2', '3', '4', '5', '6'], { priority: 9 });
     world.settle();
     const opens = [1, 2, 3].map(() => world.receive(FILLING));
     world.settle();
