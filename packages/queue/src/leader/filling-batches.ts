@@ -1,3 +1,4 @@
+import type { Settlement } from '../commands/settlement.ts';
 import type { BatchChoice, BatchSearch, QueueView } from '../views/queue-view.ts';
 import { DueTimers, type DueTimersOptions } from './due-timers.ts';
 import type { ReceiveRequest } from './waiter-queue.ts';
@@ -12,6 +13,12 @@ export const NEXT_BATCH: BatchChoice = { kind: 'next' };
 
 /** Each search skips the keys of a topic's batches in flight, so their number bounds its time. */
 const BATCHES_IN_FLIGHT_MAX = 64;
+
+/** Returns whether a settlement may return or publish a message. An earlier search cannot see its priority. */
+export const addsMessages = (settlement: Settlement): boolean =>
+  settlement.action === 'ack'
+    ? (settlement.publish?.length ?? 0) > 0
+    : settlement.action === 'release' || settlement.action === 'nack';
 
 /** Finds the batches that are due for requests with `fillMs`, and has a timer for each topic whose batches must still wait. */
 export class FillingBatches {

@@ -124,6 +124,32 @@ describe('a request for a batch by key', () => {
     expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('aaa');
   });
 
+  it.each(['release', 'nack'] as const)(
+    'leases no batch ahead of a higher priority that returns with a %s',
+    async (action) => {
+      const world = await MachineWorld.start();
+      world.publish(['1', '2', '3'], { key: 'a', priority: 9 });
+      world.settle();
+      const { outcome } = settled(world, world.receive(FILLING));
+      publish(world, 'bbb');
+      const deliveries = outcome?.kind === 'received' ? outcome.deliveries : [];
+      const settle = deliveries.map(({ token }) => ({ action, token, delayMs: 0 }));
+      expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('aaa');
+    },
+  );
+
+  it('leases no batch ahead of a follow-up with a higher priority', async () => {
+    const world = await MachineWorld.start();
+    publish(world, 'aaabbb');
+    const { outcome } = settled(world, world.receive(FILLING));
+    const deliveries = outcome?.kind === 'received' ? outcome.deliveries : [];
+    const message = { contentType: 'text/plain', body: 'x', key: 'c', priority: 9 };
+    const settle = deliveries.map(
+      ({ token }) => ({ action: 'ack', token, publish: [{ topic: 't', message }] }) as const,
+    );
+    expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('ccc');
+  });
+
   it('leases no batch ahead of a higher priority that has a batch in flight', async () => {
     const world = await MachineWorld.start();
     publish(world, 'bbb');
