@@ -79,6 +79,7 @@ describe('The OpenAPI document', () => {
       'RecordStepsReply.result',
       'RecordStepsReply.resultTypes',
       'RecordStepsRequest.body',
+      'RecordStepsRequest.body',
       'RecordStepsRequest.data',
       'RecordStepsRequest.description',
       'RecordStepsRequest.result',
