@@ -69,9 +69,8 @@ describe('a batch of flows', () => {
     await using t = await TopicCalls.start();
     const token = await bearerOf(t.node, 'publish:mails');
     t.batches();
-    expect(await itemsOf(publish(t, [flow(step('a'))], token))).toMatchObject([
-      { error: { code: 'forbidden' } },
-    ]);
+    const { status, text } = await publish(t, [flow(step('a'))], token);
+    expect([status, json(text)['code']]).toEqual([403, 'forbidden']);
     expect(t.batches()).toEqual([]);
   });
 

@@ -28,6 +28,8 @@ const REJECTED_EARLIER = invalidBody(
 export function publishFlowBatch(call: Call, { body }: Input<'publishFlowBatch'>): MaybeReply {
   const bodies = body.flows.map((given) => checkBody(call, given));
   const accepted = bodies.flatMap((each) => (each instanceof ErrorReply ? [] : each));
+  // As at any other endpoint, a token that may do nothing of what it asks for gets status 403.
+  if (bodies.every(isForbidden)) return bodies[0];
   if (accepted.length === 0) return replyWith(bodies.map(toItem));
   if (isTooLarge(accepted)) return TOO_LARGE;
   const parsed = bodies.map((each) => (each instanceof ErrorReply ? each : parseFlow(call, each)));
@@ -54,6 +56,9 @@ function checkBody(call: Call, given: unknown): PublishFlowBody | ErrorReply {
   if (!parsed.ok) return invalidBody(parsed.text, parsed.field);
   return checkFlowAccess(call, parsed.value) ?? parsed.value;
 }
+
+const isForbidden = (checked: PublishFlowBody | ErrorReply): checked is ErrorReply =>
+  checked instanceof ErrorReply && checked.status === 403;
 
 function isTooLarge(bodies: readonly PublishFlowBody[]): boolean {
   const steps = bodies.flatMap(({ messages }) => messages);
