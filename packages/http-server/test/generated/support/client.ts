@@ -28,6 +28,7 @@ export interface ResponseBody extends ShownMessage {
   readonly nextCursor?: string | null;
   readonly goesOn?: boolean;
   readonly changed?: number;
+  readonly cancelled?: number | boolean[];
   readonly suspended?: boolean;
   readonly duplicate?: boolean;
 }

@@ -219,7 +219,7 @@ function removalsOf({ request, response, before }: Exchange): readonly string[] 
   if (query['dryRun'] === 'true') return [];
   if (operationId === 'cancelMessage') return [params['id'] ?? ''];
   if (operationId === 'cancelBatch') {
-    const { cancelled } = response as unknown as { cancelled: boolean[] };
+    const cancelled = Array.isArray(response.cancelled) ? response.cancelled : [];
     return (body['jobs'] as { id: string }[]).flatMap(({ id }, at) => (cancelled[at] ? [id] : []));
   }
   if (operationId === 'changeMessages' && body['action'] === 'delete') {
