@@ -15,7 +15,7 @@ const isEnabled =
   spawnSync('python3', ['-c', 'import ensurepip, sys; assert sys.version_info >= (3, 10)'])
     .status === 0;
 
-const GUIDE = read('docs/guides/python.md').replaceAll(/^<!--[^]*?-->$/gm, '');
+const GUIDE = read('docs/guides/python-tasks.md').replaceAll(/^<!--[^]*?-->$/gm, '');
 /** After the first publication, the guide lacks this line, and its other command alone would install the published wheels. */
 const LOCAL_INSTALL = 'pip install --no-index --no-deps --find-links out rrmq rrmq-server';
 /** A last resort for a hung command. An installation downloads Node.js. */
@@ -93,13 +93,23 @@ const isListening = async (url: string): Promise<boolean> =>
 
   afterAll(() => folder[Symbol.dispose]());
 
-  it('run the first job of the Python guide, and show it in the dashboard', async () => {
+  it('run the first task and handler of the guides, and show them in the dashboard', async () => {
     expect(run('command -v node').output).toBe('');
     const port = await freePortRow(3, 100);
     const page = GUIDE.replaceAll(':7001', `:${port}`);
-    const [worker = '', producer] = listBlocks(page, 'python');
+    const handlers = read('docs/guides/python.md').replaceAll(':7001', `:${port}`);
+    const [worker = '', producer] = listBlocks(handlers, 'python');
     const [command] = page.match(/^rrmq .*/m) ?? [];
     const cluster = await start(`${command} --base-port ${port}`, 'Press Ctrl-C');
+
+    mkdirSync(folder.file('app'));
+    writeFileSync(folder.file('app/tasks.py'), listBlocks(page, 'python')[0] ?? '');
+    const [enqueue = ''] = page.match(/^python -c .*/m) ?? [];
+    const [work = ''] = page.match(/^rrmq-worker .*/m) ?? [];
+    expect(run(enqueue)).toEqual({ status: 0, output: '' });
+    const tasks = await start(work, 'Sent the receipt for order 42');
+    expect(await tasks.stop('SIGTERM')).toEqual([0, null]);
+
     writeFileSync(folder.file('worker.py'), worker);
     const consumer = await start('python worker.py');
     expect(run('python', producer)).toEqual({ status: 0, output: '49\n' });
@@ -113,7 +123,8 @@ const isListening = async (url: string): Promise<boolean> =>
       await using browser = await startBrowser(executable);
       const tab = await browser.newPage();
       await tab.goto(dashboard);
-      await tab.getByRole('link', { name: 'squares' }).first().waitFor();
+      for (const name of ['emails', 'squares'])
+        await tab.getByRole('link', { name }).first().waitFor();
     }
 
     expect(await cluster.stop('SIGINT')).toEqual([0, null]);
@@ -144,6 +155,13 @@ const isListening = async (url: string): Promise<boolean> =>
 import pytest, socket
 
 urls = []
+
+def test_squares_a_number(rrmq_url):
+    with rrmq.connect(rrmq_url) as client:
+        client.topics.ensure("squares", retention=60)
+        squares = client.topic("squares")
+        squares.start(lambda job: job.body**2)
+        assert squares.publish_and_wait(7) == 49
 
 @pytest.mark.parametrize("round", [1, 2])
 def test_is_empty(rrmq_url, round):

@@ -7,8 +7,6 @@ from pathlib import Path
 import pytest
 from cluster import ROOT, TIMEOUT, Cluster, find_free_ports
 
-import rrmq
-
 GUIDE = (ROOT / "docs/guides/python.md").read_text()
 
 
@@ -61,18 +59,3 @@ def test_the_health_check_does_not_wait_for_the_default_timeout() -> None:
     assert (
         subprocess.check_output(command, cwd=ROOT / "packages/python/src", text=True, timeout=25) == "False\n"
     )
-
-
-def test_the_worker_command_runs_its_guide(cluster: Cluster, topic: rrmq.Topic, tmp_path: Path) -> None:
-    guide = (ROOT / "docs/guides/python-workers.md").read_text()
-    [code] = re.findall(r"```python\n(.*?)```", guide, re.S)
-    [line] = re.findall(r"^rrmq-worker (.*)$", guide, re.M)
-    code = code.replace("http://127.0.0.1:7001", ",".join(cluster.urls)).replace("squares", topic.name)
-    (tmp_path / "tasks.py").write_text(code)
-    (tmp_path / "rrmq").symlink_to(ROOT / "packages/python/src/rrmq")
-    with subprocess.Popen([sys.executable, "-m", "rrmq", *line.split()], cwd=tmp_path) as command:
-        try:
-            assert topic.publish_and_wait(7, timeout=TIMEOUT) == 49
-        finally:
-            command.terminate()
-    assert command.returncode == 0

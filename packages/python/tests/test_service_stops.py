@@ -228,7 +228,7 @@ def test_the_unit_lets_a_subprocess_finish(cluster: Cluster, topic: rrmq.Topic, 
     call = f"service_app.start({','.join(cluster.urls)!r}, {topic.name!r})"
     (story.folder / "tasks.py").write_text(f"import service_app\nstart = lambda: {call}")
     id = topic.publish("run", max_failures=1).id
-    command = settings["ExecStart"].split()
+    command = settings["ExecStart"].replace("app.tasks", "tasks:start").split()
     story.process = subprocess.Popen(command, cwd=story.folder, stderr=subprocess.PIPE, text=True)
     try:
         story.list_starts("subprocess", 1)

@@ -40,27 +40,54 @@ def crash():
 """
 
 USE_GUIDE = """
-from sqlalchemy import create_engine, text
-from sqlalchemy.orm import Session
-from app import orders, tasks, web
+from app import tasks, web
 
 tasks.send_receipt.enqueue(42)
-with Session(create_engine("sqlite://")) as session:
-    with session.begin():
-        session.execute(text("CREATE TABLE orders (id INTEGER PRIMARY KEY)"))
-    orders.place_order(session)
+tasks.onboard.enqueue("Grace")
 [schedule] = tasks.client.schedules.list(tasks.emails)
 tasks.client.schedules.run(schedule.name)
 tasks.client.schedules.delete(schedule.name)
 """
 
-TEST_WITH_CLUSTER = """
-from shop.api import orders
+ORDER_ROUTES = """
+@api.post("/orders/{order_id}")
+async def place_order(order_id: UUID) -> None:
+    async with engine.begin() as db:
+        await db.execute(text("CREATE TABLE IF NOT EXISTS orders (id uuid PRIMARY KEY, state text)"))
+        await db.execute(text("INSERT INTO orders VALUES (:id, 'new')"), {"id": order_id})
+
+@api.get("/orders/{order_id}")
+async def read_state(order_id: UUID) -> str | None:
+    async with engine.connect() as db:
+        return await db.scalar(text("SELECT state FROM orders WHERE id = :id"), {"id": order_id})
+"""
+
+FASTAPI_TESTS = """
+from uuid import uuid4
 import rrmq
+from fastapi.testclient import TestClient
+from rrmq.testing import capture, eager
+from shop.api import api, orders, ship
+
+def order_and_ship(http):
+    order_id = uuid4()
+    http.post(f"/orders/{{order_id}}").raise_for_status()
+    http.post(f"/shipments/{{order_id}}").raise_for_status()
+    return order_id
+
+def test_ships_an_order():
+    with eager(), TestClient(api) as http:
+        assert http.get(f"/orders/{{order_and_ship(http)}}").json() == "shipped"
+
+def test_enqueues_one_call():
+    with capture() as calls, TestClient(api) as http:
+        order_id = order_and_ship(http)
+    [call] = calls
+    assert (call.name, call.args) == (ship.name, (order_id,))
 
 def test_ships_in_a_real_worker():
     with TestClient(api) as http, rrmq.connect({url!r}) as client:
-        order_id, topic = http.post("/orders").json(), client.topic(orders.name)
+        order_id, topic = order_and_ship(http), client.topic(orders.name)
         ids = [job.id for state in ("ready", "leased", "completed") for job in topic.peek(state)]
         topic.wait_for(ids[0], timeout=60)
         assert http.get(f"/orders/{{order_id}}").json() == "shipped"
@@ -116,31 +143,29 @@ def write_guide(project: Project) -> str:
     files: dict[str, str] = {}
     for name, code in re.findall(r"`(\w+/\w+\.py)`[^\n]*:\n\n```python\n(.*?)```", guide, re.S):
         files[name] = files.get(name, "") + code.replace("http://127.0.0.1:7001", project.url)
-    assert guide.count("```python") == 7 and len(files) == 6
+    assert guide.count("```python") == 6 and len(files) == 4
     for name, code in files.items():
         project.write(name, re.sub('"(emails|orders|exports)"', repr(project.topic.name), code))
     return guide
 
 
-def test_the_fastapi_example_shares_its_engine_and_passes_its_tests(project: Project) -> None:
+def test_the_fastapi_example_shares_its_engine_with_eager_and_real_workers(project: Project) -> None:
     write_guide(project)
-    tests = (project.folder / "shop/test_api.py").read_text()
-    project.write(
-        "shop/test_cluster.py", tests.partition("def test")[0] + TEST_WITH_CLUSTER.format(url=project.url)
-    )
+    project.write("shop/api.py", (project.folder / "shop/api.py").read_text() + ORDER_ROUTES)
+    project.write("shop/test_api.py", FASTAPI_TESTS.format(url=project.url))
     with start_postgres() as postgres:
         env = {
             **project.env,
             "DATABASE_URL": f"postgresql+asyncpg://postgres@/postgres?host={postgres.folder}",
         }
-        command = [sys.executable, "-m", "pytest", "shop/test_api.py", "shop/test_cluster.py"]
+        command = [sys.executable, "-m", "pytest", "shop/test_api.py"]
         done = subprocess.run(
             command, cwd=project.folder, env=env, capture_output=True, text=True, timeout=2 * TIMEOUT
         )
     assert "3 passed" in done.stdout, done.stdout + done.stderr
 
 
-def test_the_guide_works_with_flask_and_sqlalchemy(project: Project) -> None:
+def test_the_guide_works_with_flask_steps_and_schedules(project: Project) -> None:
     guide = write_guide(project)
 
     def run(code: str) -> None:
@@ -161,8 +186,17 @@ def test_the_guide_works_with_flask_and_sqlalchemy(project: Project) -> None:
     with project.working(plain):
         project.wait_for_line("with concurrency 4")
         run(USE_GUIDE)
-        for line in ("receipt for order 42", "receipt for order 1", "Sent the digest"):
+        for line in ("receipt for order 42", "Sent the digest", "some tips, Grace"):
             project.wait_for_line(line)
+    assert (project.folder / "log").read_text().count("Welcome, Grace") == 1
+
+
+def test_the_worker_command_runs_its_guide(project: Project) -> None:
+    write_guide(project)
+    [line] = re.findall(r"^rrmq-worker (.*)$", (ROOT / "docs/guides/python-workers.md").read_text(), re.M)
+    with project.working(line):
+        project.topic.publish({"args": [42]}, name="app.tasks.send_receipt")
+        project.wait_for_line("receipt for order 42")
 
 
 def test_javascript_calls_the_task_of_the_guide(project: Project) -> None:

@@ -43,7 +43,7 @@ def test_the_examples_of_the_guide_pass(tmp_path: Path) -> None:
     examples = re.findall(r"```python\n(.*?)```", guide.replace(":7001", ":1"), re.S)
     [fixture] = [each for each in examples if "autouse" in each]
     examples.remove(fixture)
-    examples.append("def test_is_captured():\n    assert count_pages.enqueue('abc').id\n")
+    examples.append("def test_is_captured():\n    assert fulfill.enqueue('tea').id\n")
     (tmp_path / "conftest.py").write_text(fixture)
     (tmp_path / "test_examples.py").write_text("\n".join(examples))
     source = f"pythonpath={ROOT / 'packages/python/src'}"
