@@ -51,7 +51,35 @@ async function follow(page: string, system: 'Linux' | 'Windows' = 'Linux'): Prom
 }
 
 /** The commands of this section share one shell, so it has its own test. */
-const CURL_SECTION = /^## A replicated queue with curl$.*?(?=^## )/ms;
+const CURL_SECTION = /^## A queue with curl$.*?(?=^## )/ms;
+
+/** Defines a shell function that waits until one of the given ports belongs to a leader, and sets `url` to that node. */
+const FIND_LEADER = `
+  find_leader() {
+    while sleep 0.2; do
+      for port in "$@"; do
+        url=http://127.0.0.1:$port
+        curl -s $url/status | grep Leader && return
+      done
+    done
+  }`;
+
+/** Runs a script in a project that has `rrmq-node` and the given `config.json`, and returns the JSON objects that it prints. */
+async function runWithConfig(config: string, script: string): Promise<string[]> {
+  using folder = new TempFolder();
+  mkdirSync(folder.file('node_modules/.bin'), { recursive: true });
+  // pnpm's launcher finds the server relative to its own path, so a link to it would not work.
+  const launcher = join(THIS_RELEASE, 'examples/node_modules/.bin/rrmq-node');
+  const wrapper = `#!/bin/sh\necho $$ > node-$2.pid\nexec "${launcher}" "$@" ${STEADY_LEADER.join(' ')}\n`;
+  writeFileSync(folder.file('node_modules/.bin/rrmq-node'), wrapper, { mode: 0o755 });
+  writeFileSync(folder.file('config.json'), config);
+  const guarded = [`trap 'kill $(cat node-*.pid); wait' EXIT`, FIND_LEADER, script].join('\n');
+  // If the project lacks the command, npx must not download a package of that name.
+  const env = { ...process.env, npm_config_yes: 'false' };
+  const options = { cwd: folder.path, env, timeout: 120_000 };
+  const { stdout } = await promisify(execFile)('bash', ['-c', guarded], options);
+  return stdout.match(/\{.*?\}/g) ?? [];
+}
 
 describe('the first pages', () => {
   it.each(['README.md', 'docs/getting-started/quick-start.md'])(
@@ -62,35 +90,47 @@ describe('the first pages', () => {
     },
   );
 
-  it("the README's message survives the death of the leader", async () => {
-    using folder = new TempFolder();
-    mkdirSync(folder.file('node_modules/.bin'), { recursive: true });
-    // pnpm's launcher finds the server relative to its own path, so a link to it would not work.
-    const launcher = join(THIS_RELEASE, 'examples/node_modules/.bin/rrmq-node');
-    const wrapper = `#!/bin/sh\nexec "${launcher}" "$@" ${STEADY_LEADER.join(' ')}\n`;
-    writeFileSync(folder.file('node_modules/.bin/rrmq-node'), wrapper, { mode: 0o755 });
-    // The commands append a node's index to the first digits of its port.
-    const prefix = Math.ceil((await freePortRow(12, 100)) / 10);
+  it("the README's curl commands publish a message and take it", async () => {
+    const port = await freePortRow(1, 100);
     const section = (CURL_SECTION.exec(read('README.md'))?.[0] ?? '').replaceAll(
-      /\b7[23]0/g,
-      (digits) => String(prefix + Number(digits) - 720),
+      /\b7[23]00\b/g,
+      (digits) => String(port + Number(digits) - 7200),
     );
-    const [config = '', ...commands] = Array.from(
-      section.matchAll(/^```\w+\n(.*?)^```$/gms),
+    const [config = '', start = '', requests = ''] = Array.from(
+      section.matchAll(/^```\w+\n(.*?)\n```$/gms),
       ([, code]) => code,
     );
-    writeFileSync(folder.file('config.json'), config);
-    const stop = /run `(kill .*)`/.exec(section)?.[1];
-    const script = [`trap '${stop}; wait' EXIT`, ...commands].join('\n');
-    const options = { cwd: folder.path, timeout: 120_000 };
-    const { stdout } = await promisify(execFile)('bash', ['-c', script], options);
-    expect(stdout.match(/\{.*?\}/g)).toEqual([
+    expect(start).toContain('rrmq-node config.json 0');
+    const script = `${start} > node.log &\nfind_leader ${port}\n${requests}`;
+    expect(await runWithConfig(config, script)).toEqual([
+      expect.stringContaining('"Leader"'),
+      '{"success":true}',
+      '{"success":true}',
+      /prints `(.*)`/.exec(section)?.[1],
+    ]);
+  });
+
+  it('with three nodes in the list, a message survives the death of the leader', async () => {
+    const first = await freePortRow(3, 100);
+    const ports = [first, first + 1, first + 2];
+    const addresses = ports.map((port) => ({ ip: '127.0.0.1', port, internal_port: port + 100 }));
+    const script = `
+      for i in 0 1 2; do node_modules/.bin/rrmq-node config.json $i > node-$i.log & done
+      find_leader ${ports.join(' ')}
+      curl -X PUT $url/topic -d '{"topic":"greetings"}'
+      curl -X PUT $url/message -d '{"topic":"greetings","message":"hello"}'
+      curl $url/topic
+      leader=node-$((port - ${first})).pid
+      kill -9 $(cat $leader) && rm $leader
+      find_leader ${ports.join(' ')}
+      curl $url/message/greetings`;
+    expect(await runWithConfig(JSON.stringify({ addresses }), script)).toEqual([
       expect.stringContaining('"Leader"'),
       '{"success":true}',
       '{"success":true}',
       '{"success":true,"topics":["greetings"]}',
       expect.stringContaining('"Leader"'),
-      /responds with `(.*)`/.exec(section)?.[1],
+      '{"success":true,"message":"hello"}',
     ]);
   });
 
