@@ -16,8 +16,8 @@ const PAGE_MS_MAX = 240_000;
 const EXPECTED: Readonly<Record<string, readonly (string | RegExp)[]>> = {
   'docs/guides/workers.md': [
     'Resizing cat.png',
-    'Welcoming ada',
     'Finished panorama.png',
+    'Welcoming ada',
     '[ 1, 2 ]',
     '20 squared is 400',
   ],
