@@ -90,7 +90,7 @@ function copyProject(folder, target, release) {
     `
 [project.urls]
 Source = "${repository}"
-Documentation = "${repository}/blob/v${version}/docs/guides/python.md"
+Documentation = "${repository}/blob/v${version}/docs/guides/python-tasks.md"
 Changelog = "${repository}/blob/v${version}/CHANGELOG.md"
 Issues = "${repository}/issues"
 `,
