@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { FILLING_KEYS_MAX } from '../../src/queries/due-batch.ts';
-import { MachineWorld } from '../support/machine-world.ts';
+import { MachineWorld, ack } from '../support/machine-world.ts';
 
 const BATCH = { max: 3, slots: 3, byKey: true, waitMs: 50_000 };
 const FILLING = { ...BATCH, fillMs: 10_000 };
@@ -147,6 +147,23 @@ describe('a request for a batch by key', () => {
     const settle = deliveries.map(
       ({ token }) => ({ action: 'ack', token, publish: [{ topic: 't', message }] }) as const,
     );
+    expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('ccc');
+  });
+
+  it('leases no batch ahead of a dependent step with a higher priority', async () => {
+    const world = await MachineWorld.start();
+    const step = (name: string, key: string, priority: number, after: number[]) => ({
+      name,
+      topic: 't',
+      message: { contentType: 'text/plain', body: 'x', key, priority },
+      after,
+      runAnyway: false,
+    });
+    const dependents = ['1', '2', '3'].map((name) => step(name, 'c', 9, [0]));
+    const steps = [step('first', 'a', 4, []), ...dependents];
+    world.run({ kind: 'publish-flow', steps, retentionMs: 0 });
+    const settle = [ack(world.lease())];
+    publish(world, 'bbb');
     expect(keysOf(settled(world, world.receive({ ...FILLING, settle })))).toBe('ccc');
   });
 
