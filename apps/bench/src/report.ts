@@ -36,6 +36,7 @@ const SECTIONS = {
   'fan-out': 'fan-out --children 1000,10000 --rounds 1 --quiet-seconds 2',
   // Celery's chord would take far longer than all other systems together.
   'widest-fan-out': 'fan-out --children 100000 --systems javascript python bullmq --rounds 1',
+  neighbors: 'neighbors --samples 150',
   output: 'output',
   features: 'features --rounds 2',
   python: 'python --rounds 2',
