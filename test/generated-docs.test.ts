@@ -8,7 +8,6 @@ import { limitSections } from './generated-docs/limits.ts';
 import { table } from './generated-docs/markdown.ts';
 import { HTTP_FOLDER, NOTICE, renderHttpReference } from './generated-docs/pages.ts';
 import { settingSections } from './generated-docs/settings.ts';
-import { EVENT_STREAMS, JOB_IDS, shareNote } from './generated-docs/shared-notes.ts';
 import { read, root } from './repository-files.ts';
 
 const IS_UPDATE = process.env['RRMQ_UPDATE'] === '1';
@@ -18,7 +17,7 @@ const FIX = 'run pnpm docs:api';
 const bare = (text: string): string => text.replaceAll(/[\s\\]+|-{3,}/g, '');
 
 const httpReference = renderHttpReference(openApiDocument(''));
-const httpPages = shareNote(httpReference.pages, EVENT_STREAMS);
+const httpPages = httpReference.pages;
 
 /** Lists each page of the HTTP reference with the first sentence of its introduction. */
 const httpIndex = Array.from(httpPages, ([file, text]) => {
@@ -28,11 +27,8 @@ const httpIndex = Array.from(httpPages, ([file, text]) => {
 
 const folders = Object.entries({
   [HTTP_FOLDER]: httpPages,
-  'docs/reference/cli': shareNote(
-    new Map(
-      Array.from(cliPages, ([file, blocks]) => [file, `${[NOTICE, ...blocks].join('\n\n')}\n`]),
-    ),
-    JOB_IDS,
+  'docs/reference/cli': new Map(
+    Array.from(cliPages, ([file, blocks]) => [file, `${[NOTICE, ...blocks].join('\n\n')}\n`]),
   ),
 });
 
@@ -66,7 +62,10 @@ const mixedPages = Object.entries<Record<string, string[]>>({
   'docs/reference/cli.md': cliSections,
   'docs/reference/rrmq-node.md': nodeSections,
   'docs/reference/settings-and-limits.md': { ...settingSections, ...limitSections },
-  'docs/reference/http-api.md': { pages: [table(['Page', 'Description'], httpIndex)] },
+  'docs/reference/http-api.md': {
+    pages: [table(['Page', 'Description'], httpIndex)],
+    timeouts: httpReference.timeouts,
+  },
 });
 
 it.each(mixedPages)(`the generated sections of %s are up to date (${FIX})`, (page, sections) => {

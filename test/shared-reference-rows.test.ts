@@ -58,10 +58,15 @@ const listCommands = (parent: Command): Command[] =>
 
 const commands = listCommands(buildProgram({} as Io, ''));
 
+/** Removes the defaults that the overviews state once: an option is not set, and a filter does not apply. */
+const omitUnsetDefault = (row: string): string =>
+  row.replace(/ \(default: (?:none|any \w+|no search|no export)\)$/, '');
+
 const listOptions = (command: Command): string[] =>
   command.options
     .filter(({ hidden }) => !hidden)
-    .map((option) => plain(`${option.flags} | ${command.createHelp().optionDescription(option)}`));
+    .map((option) => plain(`${option.flags} | ${command.createHelp().optionDescription(option)}`))
+    .map(omitUnsetDefault);
 
 /** Returns the options of a new topic that the table of settings names in its second column. */
 function readSettingOptions(section: Section): string[] {
@@ -122,29 +127,81 @@ const readSdkRows = (section: Section): string[] =>
 const readAllRows = (section: Section): string[] =>
   [...readRows(section), ...readLinkedRows(section), ...readSdkRows(section)].toSorted();
 
+function findSection(title: string): Section {
+  const section = sections.find((each) => each.title === title);
+  if (section === undefined) throw new Error(`No section has the title "${title}".`);
+  return section;
+}
+
+const readText = (title: string): string => plain(findSection(title).text.slice(title.length));
+
 describe('the HTTP API reference', () => {
-  /** Headers that the overview explains beside another parameter, to which each endpoint links. */
-  const companions: Readonly<Record<string, string>> = {
-    'RRMQ-Timeout-Ms': 'timeoutMs',
-    'Idempotency-Age-Ms': 'Idempotency-Key',
-  };
+  const endpoints = placesOf(document).map(
+    ({ method, path, operation }) => [`${method} ${path}`, operation] as const,
+  );
+  const findOwn = (route: string): Section[] =>
+    sections.filter(({ text }) => text.includes(`\n\`${route}\`\n`));
+  const readOwn = (route: string): string => findOwn(route)[0]?.text ?? '';
 
-  it.each(
-    placesOf(document).map(
-      ({ method, path, operation }) => [`${method} ${path}`, operation] as const,
-    ),
-  )('leads from %s to each of its parameters and body fields', (route, operation) => {
-    const isOwn = ({ text }: Section): boolean => text.includes(`\n\`${route}\`\n`);
-    const rows = sections.filter(isOwn).flatMap(readAllRows);
-    expect(rows).toEqual(listCompleteRows(operation));
+  /** Removes the sentences that the SDK protocol has instead. */
+  const omitSdkNotes = (row: string): string =>
+    row
+      .replace(
+        readText('Further values of the Prefer header'),
+        'The SDKs send [further preferences].',
+      )
+      .replace(` ${readText('Ranges of lease tokens')}`, '');
 
-    const text = sections.find(isOwn)?.text ?? '';
-    const missing = (operation.parameters ?? [])
-      .filter((parameter) => parameter.in !== 'path')
-      .map(({ name }) => companions[name] ?? name)
-      .filter((name) => !text.includes(`[\`${name}\`](`))
-      .filter((name) => !rows.some((row) => row.startsWith(`${name} |`)));
-    expect(missing).toEqual([]);
+  /** Checks whether the text names a header that only sets the body field of the same name. */
+  function isOptionHeader(row: string, text: string): boolean {
+    const [, header = '', field] = /^(RRMQ-\S+) \|.*\| Sets (\S+)\.$/.exec(row) ?? [];
+    const [sentence = ''] =
+      /^These headers set the body field of the same name.*/m.exec(text) ?? [];
+    const letters = (name: string): string => name.replaceAll(/\W/g, '').toLowerCase();
+    return letters(header) === letters(`RRMQ${field}`) && sentence.includes(`\`${header}\``);
+  }
+
+  it.each(endpoints)(
+    'leads from %s to each of its parameters and body fields',
+    (route, operation) => {
+      const text = readOwn(route);
+      const complete = listCompleteRows(operation);
+      expect(findOwn(route).flatMap(readAllRows)).toEqual(
+        complete.filter((row) => !isOptionHeader(row, text)).map(omitSdkNotes),
+      );
+
+      const [timeouts = ''] =
+        /^Every `\/v1` endpoint accepts a timeout, except .*/m.exec(
+          read('docs/reference/http-api.md'),
+        ) ?? [];
+      const hasTimeout = route.includes(' /v1/') && !timeouts.includes(`\`${route}\``);
+      const hasKey = text.includes('[`Idempotency-Key`](');
+      const parameters = (operation.parameters ?? []).filter((each) => each.in !== 'path');
+      // The overview explains each of these headers beside the parameter that it accompanies.
+      const companions: Readonly<Record<string, string>> = {
+        'RRMQ-Timeout-Ms': 'timeoutMs',
+        'Idempotency-Age-Ms': 'Idempotency-Key',
+      };
+      const withoutRow = parameters
+        .filter(({ name }) => !complete.some((row) => row.startsWith(`${name} |`)))
+        .map(({ name }) => companions[name] ?? name);
+      expect(new Set(withoutRow)).toEqual(
+        new Set([...(hasTimeout ? ['timeoutMs'] : []), ...(hasKey ? ['Idempotency-Key'] : [])]),
+      );
+    },
+  );
+
+  it.each(endpoints)('leads from %s to each of its errors', (route, { responses }) => {
+    const named = Array.from(
+      route.matchAll(/\/(topic|message|flow|schedule)s\/\{/g),
+      ([, noun]) => `\`unknown-${noun}\``,
+    );
+    const [, own] = readOwn(route).split('\n[Errors](');
+    const known = [own, findSection('Common errors').text, ...named].join(' ');
+    const codes = Object.values(responses).flatMap(
+      ({ description }) => description.match(/`[a-z-]+`/g) ?? [],
+    );
+    expect(codes.filter((code) => !known.includes(code))).toEqual([]);
   });
 });
 
@@ -154,6 +211,21 @@ describe('the CLI reference', () => {
     (path, command) => {
       const own = sections.filter(({ title }) => title === path);
       expect(own.map(readAllRows)).toEqual([listOptions(command).toSorted()]);
+    },
+  );
+
+  it.each(commands.map((each) => [pathOf(each), each] as const))(
+    'leads from %s to the description of each argument',
+    (path, command) => {
+      const { text } = findSection(path);
+      const linked = sections.filter(({ title }) =>
+        text.includes(`(shared-options.md#${anchorOf(title)})`),
+      );
+      const known = plain([text, ...linked.map((each) => each.text)].join(' '));
+      const rows = command.registeredArguments
+        .filter(({ description }) => description !== '')
+        .map((each) => plain(`| ${each.name()} | ${each.description}`));
+      expect(rows.filter((row) => !known.includes(row))).toEqual([]);
     },
   );
 });

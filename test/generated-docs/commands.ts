@@ -1,5 +1,8 @@
 // Renders the help of `rrmq` and `rrmq-node` as Markdown.
 import { pathOf } from '../../apps/cli/src/command.ts';
+import { CHOICE_HELP } from '../../apps/cli/src/commands/backup/choice.ts';
+import { TOKENS_HELP } from '../../apps/cli/src/commands/consume/settle.ts';
+import { ID_HELP } from '../../apps/cli/src/hints.ts';
 import type { Io } from '../../apps/cli/src/io.ts';
 import { buildProgram as buildCli } from '../../apps/cli/src/program.ts';
 import { buildProgram as buildNode } from '../../apps/node/src/commands/program.ts';
@@ -38,11 +41,44 @@ const FILTERS = [
 /** Any other option is described at the first command that accepts it. */
 const SHARED_SECTIONS: readonly SharedSection[] = [
   { title: 'Filters', names: FILTERS },
-  { title: 'Waiting', names: ['--wait-timeout <duration>'] },
+  {
+    title: 'Other options',
+    names: ['--yes', '--rate <rate>', '--wait-timeout <duration>', '--settings-file <file>'],
+  },
 ];
 
+/** A paragraph that the help of several commands has, because each of them is read on its own. */
+interface SharedNote {
+  readonly title: string;
+  readonly text: string;
+  /** The name of the argument that the note is about. Its description moves with the note. */
+  readonly argument?: string;
+  /** The sentence that replaces the note. Its words in brackets become the link. */
+  readonly pointer?: string;
+}
+
+const SHARED_NOTES: readonly SharedNote[] = [
+  // This note applies to every job ID, so the overview links to it instead of each command.
+  { title: 'Job IDs', text: ID_HELP },
+  {
+    title: 'Lease tokens',
+    text: TOKENS_HELP,
+    argument: 'token',
+    pointer: 'Put `--` before the [lease tokens].',
+  },
+  {
+    title: 'Choosing a backup',
+    text: CHOICE_HELP,
+    argument: 'backup',
+    pointer: 'The backup is [a file, an S3 URL or a location].',
+  },
+];
+
+/** Matches a default that says only that the option is not set, which the overview says once. */
+const NO_DEFAULT = /default: (?:none|false|any \w+|no search|no export)(?:, (?=env:)|(?=\)))/;
+
 const SHARED_FILE = 'shared-options.md';
-const SHARED_SUMMARY = 'Look up the options that many commands accept';
+const SHARED_SUMMARY = 'Look up the options and arguments that many commands accept';
 const OPTION_HEAD = ['Option', 'Description'];
 
 /** Matches code in backticks, and the flags and variables that help text leaves unmarked. */
@@ -70,9 +106,14 @@ function readNotes(command: Command): string[] {
   return notes.split(/\n\n/).flatMap((each) => each.replaceAll(/^\n|\n$/g, '') || []);
 }
 
+/** Matches the options whose use is the same in every command, and a filter that reads JSON output. */
+const USUAL_OPTIONS = / --(?:yes|dry-run)\b| -o jsonl?\b(?: \| jq [^\n]*$)?| -- "\$token"/g;
+
 /** Checks whether an example shows more than the usage and the table: quoting, a pipe, or options that work together. */
-const isInstructive = (example: string): boolean =>
-  /['"|<>#:]/.test(example) || example.split(' -').length > 2;
+function isInstructive(example: string): boolean {
+  const rest = example.replaceAll(USUAL_OPTIONS, '');
+  return /['"|<>#:]/.test(rest) || rest.split(' -').length > 2;
+}
 
 /** Keeps the instructive examples of a note, after the first one, which shows the usual call. */
 function selectExamples(note: string): string[] {
@@ -102,7 +143,9 @@ function listOptions(command: Command, group?: string): Row[] {
     .map((option) => ({
       head: OPTION_HEAD,
       name: option.flags,
-      cells: [toMarkdown(help.optionDescription(option))],
+      cells: [
+        toMarkdown(help.optionDescription(option).replace(NO_DEFAULT, '').replace(' ()', '')),
+      ],
       isRequired: option.mandatory,
     }));
 }
@@ -110,27 +153,55 @@ function listOptions(command: Command, group?: string): Row[] {
 const renderOptions = (command: Command, group?: string): string[] =>
   rowTables(listOptions(command, group));
 
+/** Renders the table of the described arguments whose names pass the test. */
+function renderArguments(command: Command, isShown: (name: string) => boolean): string[] {
+  const help = command.createHelp();
+  const rows = help
+    .visibleArguments(command)
+    .filter((each) => each.description !== '' && isShown(each.name()))
+    .map((each) => [`\`${each.name()}\``, toMarkdown(help.argumentDescription(each))]);
+  return rows.length === 0 ? [] : [table(['Argument', 'Description'], rows)];
+}
+
+/** Renders the usage, unless it has neither arguments nor an alias, and would only repeat the heading. */
+function renderUsage(command: Command): string[] {
+  const usage = command.createHelp().commandUsage(command);
+  return usage === `${pathOf(command)} [options]` ? [] : [fenced('text', usage)];
+}
+
+function renderOwnNote(note: string): string[] {
+  const shared = SHARED_NOTES.find(({ text }) => text === note);
+  if (shared === undefined) return selectExamples(note).flatMap(renderNote);
+  const { title, pointer } = shared;
+  return pointer === undefined ? [] : [pointer.replace(']', `](${urlOf(title, SHARED_FILE)})`)];
+}
+
+function renderSharedNote({ title, text, argument }: SharedNote): string[] {
+  const command = listDescendants(cli).find((each) => readNotes(each).includes(text));
+  if (command === undefined) throw new Error(`No command has the note "${title}".`);
+  const rows = renderArguments(command, (name) => name === argument);
+  return [`## ${title}`, ...rows, ...renderNote(text)];
+}
+
 /** Renders a command and its subcommands under a heading of the given level. */
 function renderCommand(
   command: Command,
   level: number,
   renderOwnOptions: (command: Command) => string[] = renderOptions,
 ): string[] {
-  const help = command.createHelp();
   const subcommands = listCommands(command);
   const path = pathOf(command);
   const capture = CAPTURES[path];
-  const rows = help
-    .visibleArguments(command)
-    .filter(({ description }) => description !== '')
-    .map((each) => [`\`${each.name()}\``, toMarkdown(help.argumentDescription(each))]);
+  const notes = readNotes(command);
+  const isOwn = (name: string): boolean =>
+    !SHARED_NOTES.some(({ text, argument }) => argument === name && notes.includes(text));
   return [
     `${'#'.repeat(level)} ${path}`,
     `${toMarkdown(command.description())}.`,
-    ...(subcommands.length === 0 ? [fenced('text', help.commandUsage(command))] : []),
-    ...(rows.length === 0 ? [] : [table(['Argument', 'Description'], rows)]),
+    ...(subcommands.length === 0 ? renderUsage(command) : []),
+    ...renderArguments(command, isOwn),
     ...renderOwnOptions(command),
-    ...readNotes(command).flatMap(selectExamples).flatMap(renderNote),
+    ...notes.flatMap(renderOwnNote),
     ...(capture === undefined ? [] : [`![Example output of ${path}](../../captures/${capture})`]),
     ...subcommands.flatMap((each) => renderCommand(each, level + 1, renderOwnOptions)),
   ];
@@ -148,8 +219,8 @@ function renderExitCodes(program: Command): string[] {
   return [table(['Code', 'Meaning'], rows)];
 }
 
-const listAllOptions = (command: Command): Row[] =>
-  listCommands(command).flatMap((each) => listOptions(each).concat(listAllOptions(each)));
+const listDescendants = (command: Command): Command[] =>
+  listCommands(command).flatMap((each) => [each].concat(listDescendants(each)));
 
 const urlOf = (title: string, file: string): string => `${file}#${anchorOf(title)}`;
 
@@ -159,8 +230,7 @@ const shortenLinks = (block: string): string =>
 
 /** Returns the options of `rrmq topic create` that the table of topic settings names. */
 const listSettingOptions = (): Row[] =>
-  listCommands(cli)
-    .flatMap(listCommands)
+  listDescendants(cli)
     .filter((each) => pathOf(each) === 'rrmq topic create')
     .flatMap((each) => listOptions(each))
     .filter(({ name }) =>
@@ -169,7 +239,7 @@ const listSettingOptions = (): Row[] =>
 
 function renderCliPages(): Map<string, string[]> {
   const shared = new SharedRows();
-  const allRows = listAllOptions(cli);
+  const allRows = listDescendants(cli).flatMap((each) => listOptions(each));
   const pages = new Map<string, string[]>();
   pages.set(SHARED_FILE, [
     '# Shared options',
@@ -177,6 +247,7 @@ function renderCliPages(): Map<string, string[]> {
     ...SHARED_SECTIONS.flatMap((section) =>
       shared.renderShared(section, urlOf(section.title, SHARED_FILE), allRows),
     ),
+    ...SHARED_NOTES.flatMap(renderSharedNote),
   ]);
   shared.addShared(
     'Topic settings',

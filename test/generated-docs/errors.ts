@@ -36,6 +36,14 @@ const COMMON_ERRORS: ReadonlySet<string> = new Set<ProblemCode>([
   'not-committed-in-time',
 ]);
 
+/** The error that a part of a `/v1` path implies. The page of errors says so once for all endpoints. */
+const PATH_ERRORS: ReadonlyMap<string, string> = new Map<string, ProblemCode>([
+  ['/topics/{topic}', 'unknown-topic'],
+  ['/messages/{id}', 'unknown-message'],
+  ['/flows/{id}', 'unknown-flow'],
+  ['/schedules/{name}', 'unknown-schedule'],
+]);
+
 /** Descriptions of the error codes that exist only in the root API. */
 const rootDescriptions: Readonly<Record<string, string>> = {
   'invalid-topic-name': 'Topic name is empty, too long or not valid Unicode',
@@ -44,10 +52,11 @@ const rootDescriptions: Readonly<Record<string, string>> = {
 };
 
 /** Renders the errors that are specific to one endpoint. A status appears only if the page of errors has another one. */
-export function renderErrorList({ operation: { responses } }: Place): string[] {
+export function renderErrorList({ path, operation: { responses } }: Place): string[] {
+  const implied = Array.from(PATH_ERRORS, ([part, code]) => (path.includes(part) ? code : ''));
   const own = Object.entries(responses).flatMap(([status, { description }]) =>
     Array.from(description.matchAll(/`([a-z-]+)`/g), ([, code = '']) => code)
-      .filter((code) => !COMMON_ERRORS.has(code))
+      .filter((code) => !COMMON_ERRORS.has(code) && !implied.includes(code))
       .map((code) => quoted(code) + (findStatus(code) === status ? '' : ` (${status})`)),
   );
   return own.length === 0 ? [] : wrapped(`[Errors](#error-codes): ${own.join(', ')}`);
@@ -65,6 +74,7 @@ const ERRORS = Object.entries({ ...errorCodes, ...problemCodes }).toSorted(
 
 /** Renders the tables of all error codes, for both `/v1` and the root API. */
 export function renderErrorTables(): string[] {
+  const alternatives = new Intl.ListFormat('en-GB', { type: 'disjunction' });
   const uncertain = ERRORS.filter(([, { outcome }]) => outcome === 'unknown');
   return [
     ...wrapped(
@@ -74,6 +84,9 @@ export function renderErrorTables(): string[] {
     'The endpoint sections do not repeat these errors. The OpenAPI document lists the exact codes of each endpoint.',
     renderCodes(ERRORS.filter(([code]) => COMMON_ERRORS.has(code))),
     '## Errors of specific endpoints',
+    ...wrapped(
+      `Each endpoint lists the ones that apply to it, except for those that its path implies. If the path names a topic, message, flow or schedule that does not exist, the error is ${alternatives.format(Array.from(PATH_ERRORS.values(), quoted))}.`,
+    ),
     renderCodes(ERRORS.filter(([code]) => !COMMON_ERRORS.has(code))),
     '## Statuses in the root API',
     'These errors have another status in the root API.',
@@ -83,11 +96,10 @@ export function renderErrorTables(): string[] {
 
 const renderCodes = (errors: typeof ERRORS): string =>
   table(
-    ['Code', 'Status', 'Retryable', 'Description'],
+    ['Code', 'Status', 'Description'],
     errors.map(([code, { retryable }]) => [
       quoted(code),
-      findStatus(code),
-      retryable ? 'yes' : 'no',
+      findStatus(code) + (retryable ? ' (retryable)' : ''),
       isProblemCode(code) ? problemCodes[code].title : `${rootDescriptions[code]} (root API only)`,
     ]),
   );

@@ -63,7 +63,7 @@ function hasNoNewField(answer: unknown, earlier: unknown): boolean {
   return listPaths(answer).every((path) => known.has(path));
 }
 
-/** Keeps only the first and the last object of each list, unless the others have further fields. */
+/** Keeps the first and the last object of each list, and the others only if they show a further field. */
 function shortenLists(value: unknown): unknown {
   if (!isObject(value)) return value;
   if (!Array.isArray(value))
@@ -72,8 +72,12 @@ function shortenLists(value: unknown): unknown {
     );
   const items: unknown[] = value.map(shortenLists);
   if (items.length <= 2 || !items.every(isObject)) return items;
-  const ends = [items[0], items.at(-1)];
-  return new Set(listPaths(ends)).size === new Set(listPaths(items)).size ? ends : items;
+  const shown = new Set(listPaths([items[0], items.at(-1)]));
+  return items.filter((item, index) => {
+    const { size } = shown;
+    for (const path of listPaths([item])) shown.add(path);
+    return index === 0 || index === items.length - 1 || shown.size > size;
+  });
 }
 
 /** Base URL used in the examples. It is the address of the first node that `rrmq dev` starts. */

@@ -9,13 +9,13 @@ import { headers } from '../../packages/contract/src/schemas/headers.ts';
 
 export type Schemas = OpenApiDocument['components']['schemas'];
 
-/** Parameters that the overview explains once for all endpoints. Each maps to the anchor of its explanation. */
-const common: Readonly<Record<string, string>> = {
-  'Idempotency-Key': 'retries-and-idempotency',
-  timeoutMs: 'timeouts',
-};
-/** The overview explains each of the two other headers beside the parameter that it accompanies. */
-const COMMON_PARAMETERS = [...Object.keys(common), 'Idempotency-Age-Ms', headers.timeoutMs];
+/** The overview explains these parameters once for all endpoints. */
+const COMMON_PARAMETERS = new Set([
+  'Idempotency-Key',
+  'Idempotency-Age-Ms',
+  'timeoutMs',
+  headers.timeoutMs,
+]);
 
 /** A parameter, body field or option in a table. */
 export interface Row {
@@ -47,7 +47,7 @@ const OPTION_HEADER = /^Sets the (`\S+`) of each published message that has none
 
 export function parameterRows({ parameters = [] }: Operation, schemas: Schemas): Row[] {
   return parameters
-    .filter(({ name, in: where }) => where !== 'path' && !COMMON_PARAMETERS.includes(name))
+    .filter(({ name, in: where }) => where !== 'path' && !COMMON_PARAMETERS.has(name))
     .map((parameter) => ({
       head: parameter.in === 'header' ? HEADER_HEAD : QUERY_HEAD,
       name: parameter.name,
@@ -59,12 +59,8 @@ export function parameterRows({ parameters = [] }: Operation, schemas: Schemas):
     }));
 }
 
-/** Returns a link for each parameter of an operation that the overview explains. */
-export function linkCommonParameters({ parameters = [] }: Operation): string[] {
-  return Object.entries(common)
-    .filter(([name]) => parameters.some((each) => each.name === name))
-    .map(([name, anchor]) => `[${quoted(name)}](#${anchor})`);
-}
+export const hasParameter = ({ parameters = [] }: Operation, name: string): boolean =>
+  parameters.some((each) => each.name === name);
 
 /**
  * Returns the rows of the request body's fields. If the body is a union, they show only the last variant. For a
@@ -131,7 +127,7 @@ function describeRange({ minimum, maximum }: JsonSchema): string {
 }
 
 export const quoted = (value: unknown): string => `\`${String(value)}\``;
-const plural = (word: string): string => (word.startsWith('`') ? word : `${word}s`);
+const plural = (word: string): string => (/^`|JSON$/.test(word) ? word : `${word}s`);
 
 /** Resolves a `$ref`, or returns the schema unchanged. */
 function resolved(schema: JsonSchema, schemas: Schemas): JsonSchema {

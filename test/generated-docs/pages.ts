@@ -12,13 +12,15 @@ import {
   type Schemas,
   anchorOf,
   bodyRows,
-  linkCommonParameters,
+  enumerate,
+  hasParameter,
   parameterRows,
-  table,
+  quoted,
   titleOf,
   wrapped,
 } from './markdown.ts';
-import { SDK_OPERATIONS, divideDescription } from './sdk-protocol.ts';
+import { SDK_NOTES, SDK_OPERATIONS, divideDescription } from './sdk-protocol.ts';
+import { STREAM_NOTE, moveNote } from './shared-notes.ts';
 import { SharedRows, type SharedSection } from './shared-rows.ts';
 
 interface Page {
@@ -109,6 +111,15 @@ const SHARED_SECTIONS: readonly SharedSection[] = [
   { title: 'Preferences', names: ['Prefer'] },
 ];
 
+const STREAMS = {
+  title: 'Interrupted streams',
+  pattern: STREAM_NOTE,
+  pointer: 'The stream can be [interrupted](#interrupted-streams).',
+};
+
+/** A page with fewer endpoints than this needs no list of them. */
+const LISTED_ENDPOINTS_MIN = 4;
+
 const SHARED_FILE = 'shared-parameters.md';
 const SHARED_INTRODUCTION =
   'Look up the parameters that many endpoints accept. The section for each endpoint names the ones that apply to it.';
@@ -139,6 +150,8 @@ interface HttpReference {
   readonly pages: Map<string, string>;
   /** The page of the internals that has the parts that only the SDKs use. */
   readonly sdkProtocol: string;
+  /** The sentence of the overview that says which endpoints accept a timeout. */
+  readonly timeouts: string[];
 }
 
 /** Renders the OpenAPI document as Markdown. */
@@ -149,12 +162,11 @@ export function renderHttpReference(document: OpenApiDocument): HttpReference {
   const files = new Map([
     ['error-codes', ERRORS_FILE],
     ['topic-settings', '../settings-and-limits.md'],
-    ...SHARED_SECTIONS.map(({ title }) => [anchorOf(title), SHARED_FILE] as const),
+    ...[...SHARED_SECTIONS, STREAMS].map(({ title }) => [anchorOf(title), SHARED_FILE] as const),
+    ...SDK_NOTES.map(({ title }) => [anchorOf(title), SDK_PAGE.file] as const),
     ...places.map((place) => [anchorOf(findTitle(place)), findPage(place).file] as const),
     ...places.map((place) => [anchorOf(findSdkTitle(place)), SDK_PAGE.file] as const),
   ]);
-  const finish = (file: string, blocks: readonly string[]): string =>
-    `${relink([NOTICE, ...blocks].join('\n\n'), file, files)}\n`;
   const render = (page: Page): string[] => {
     const own = places.filter((place) => findPage(place) === page);
     const tag = document.tags.find(({ name }) => name === page.tag);
@@ -166,18 +178,33 @@ export function renderHttpReference(document: OpenApiDocument): HttpReference {
     context.shared.renderShared(section, urlOf(section.title), allRows),
   );
   context.shared.addShared('Topic settings', '#topic-settings', findSettingRows(places, schemas));
-  const pages = new Map([
+  const blocks = new Map<string, string[]>([
     ...PAGES.map((page) => [page.file, render(page)] as const),
     [SHARED_FILE, ['# Shared parameters', SHARED_INTRODUCTION, ...sharedBlocks]],
     [ERRORS_FILE, ['# Error codes', ERRORS_INTRODUCTION, ...renderErrorTables()]],
   ]);
   const sdkParts = places.flatMap((place) => renderSdkPart(place, context));
-  return {
-    pages: new Map(Array.from(pages, ([file, blocks]) => [file, finish(file, blocks)])),
-    sdkProtocol: finish(SDK_PAGE.file, [...render(SDK_PAGE), ...sdkParts]),
-  };
+  blocks.set(SDK_PAGE.file, [...render(SDK_PAGE), ...sdkParts]);
+
+  const pages = new Map(Array.from(blocks, ([file, own]) => [file, [NOTICE, ...own].join('\n\n')]));
+  moveNote(pages, { ...STREAMS, file: SHARED_FILE });
+  for (const note of SDK_NOTES) moveNote(pages, { ...note, file: SDK_PAGE.file });
+  for (const [file, text] of pages) pages.set(file, `${relink(text, file, files)}\n`);
+  const sdkProtocol = pages.get(SDK_PAGE.file) ?? '';
+  pages.delete(SDK_PAGE.file);
+  return { pages, sdkProtocol, timeouts: renderTimeouts(places) };
 }
 
+function renderTimeouts(places: readonly Place[]): string[] {
+  const routes = places
+    .filter(
+      ({ path, operation }) => path.startsWith('/v1/') && !hasParameter(operation, 'timeoutMs'),
+    )
+    .map(quoteRoute);
+  return [`Every \`/v1\` endpoint accepts a timeout, except for ${enumerate(routes)}.`];
+}
+
+const quoteRoute = ({ method, path }: Place): string => quoted(`${method} ${path}`);
 const urlOf = (title: string): string => `#${anchorOf(title)}`;
 const linkTo = (title: string): string => `[${title}](${urlOf(title)})`;
 const findTitle = ({ operation }: Place): string => titleOf(operation.operationId);
@@ -205,33 +232,45 @@ function renderPage(
   places: readonly Place[],
   context: Context,
 ): string[] {
-  const index = places.map((place) => [
-    linkTo(findTitle(place)),
-    `\`${place.method} ${place.path}\``,
-  ]);
+  const index = places.map((place) => `- [${quoteRoute(place)}](${urlOf(findTitle(place))})`);
   return [
     `# ${title}`,
     ...wrapped(introduction),
-    ...(index.length > 1 ? [table(['Operation', 'Endpoint'], index)] : []),
+    ...(index.length < LISTED_ENDPOINTS_MIN ? [] : [index.join('\n')]),
     ...places.flatMap((place) => renderEndpoint(place, context)),
   ];
 }
 
 function renderEndpoint(place: Place, { schemas, shared, examples }: Context): string[] {
-  const { method, path, operation } = place;
+  const { operation } = place;
   const { forUsers, forSdks } = divideDescription(place, schemas);
   const url = urlOf(findTitle(place));
-  const links = linkCommonParameters(operation);
+  const links = hasParameter(operation, 'Idempotency-Key')
+    ? ['[`Idempotency-Key`](#retries-and-idempotency)']
+    : [];
+  const parameters = parameterRows(operation, schemas);
+  const optionHeaders = parameters.filter(onlySetsField);
+  const others = parameters.filter((row) => !onlySetsField(row));
   return [
     `## ${findTitle(place)}`,
-    `\`${method} ${path}\``,
+    quoteRoute(place),
     ...forUsers.paragraphs.flatMap(wrapped),
-    ...shared.render(url, parameterRows(operation, schemas), { subject: 'The endpoint', links }),
+    ...shared.render(url, others, { subject: 'The endpoint', links }),
+    ...renderOptionHeaders(optionHeaders),
     ...shared.render(url, forUsers.fields, { subject: 'The body' }),
     ...(forSdks ? [forSdks.pointer.replace(']', `](${urlOf(findSdkTitle(place))})`)] : []),
     ...examples.render(place),
     ...renderErrorList(place),
   ];
+}
+
+/** Checks whether a row says only which body field a header sets, which the header's name says too. */
+const onlySetsField = ({ cells }: Row): boolean => /^Sets `\S+`\.$/.test(cells.at(-1) ?? '');
+
+function renderOptionHeaders(rows: readonly Row[]): string[] {
+  if (rows.length === 0) return [];
+  const names = enumerate(rows.map(({ name }) => quoted(name)));
+  return [`These headers set the body field of the same name: ${names}.`];
 }
 
 function renderSdkPart(place: Place, { schemas, shared }: Context): string[] {

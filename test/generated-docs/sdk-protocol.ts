@@ -23,14 +23,22 @@ const SELECTIONS: Readonly<Record<string, Selection>> = {
   },
   receive: {
     paragraphs: [
+      '**Prefetching.**',
+      '**Crashes.**',
       '**Several consumers.**',
       '**Held requests.**',
       '**Binary encoding.**',
       '**Compact response.**',
       '**Raw bodies.**',
     ],
-    fields: [],
-    pointer: 'The SDKs also use [held requests, compact responses and a binary encoding].',
+    fields: ['tasks'],
+    pointer:
+      'The SDKs also use [prefetching, held requests, compact responses, a binary encoding and the field `tasks`].',
+  },
+  ack: {
+    paragraphs: [],
+    fields: ['resultTypes', 'typesRequired', 'droppedResult'],
+    pointer: 'The SDKs also send [`resultTypes`, `typesRequired` and `droppedResult`].',
   },
   recordSteps: {
     paragraphs: [
@@ -48,14 +56,35 @@ const SELECTIONS: Readonly<Record<string, Selection>> = {
       'steps[].started',
       'steps[].reopen',
       'steps[].children',
+      'steps[].thrownAfter',
+      'steps[].resultTypes',
+      'steps[].typesRequired',
+      'steps[].droppedResult',
+      'steps[].answered',
+      'steps[].unrelated',
+      'steps[].invalid',
+      'steps[].closed',
+      'addChildren',
+      'awaitRoom',
       'afterRevision',
       'ordered',
       'optional',
       'differences',
     ],
-    pointer: 'The SDKs send [further fields] to order parallel steps and to call many children.',
+    pointer:
+      'The SDKs send [further fields] to order parallel steps, call many children, end a race, validate signals and restore the types of results.',
   },
 };
+
+/** Parts of the descriptions of parameters and fields that several endpoints have. */
+export const SDK_NOTES = [
+  {
+    title: 'Further values of the Prefer header',
+    pattern: /In a receive, extend or resume request, .*?(?=In a publish request,)/g,
+    pointer: 'The SDKs send [further preferences](#further-values-of-the-prefer-header). ',
+  },
+  { title: 'Ranges of lease tokens', pattern: / One token can cover a range .*?`\./g },
+];
 
 interface Description {
   readonly paragraphs: readonly string[];

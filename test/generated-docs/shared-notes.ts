@@ -1,46 +1,29 @@
-// The help and the OpenAPI document repeat some notes, because each command or endpoint is read on
-// its own. The reference has each of these notes once, on its shared page.
-import { ID_HELP } from '../../apps/cli/src/hints.ts';
+// The OpenAPI document repeats some notes, because each endpoint is read on its own. The reference
+// has each of these notes once, and an application does not need those about the SDKs at all.
 import { ENDING } from '../../packages/contract/src/calls/watching.ts';
-import { anchorOf, wrapped } from './markdown.ts';
+import { wrapped } from './markdown.ts';
 
-interface SharedNote {
-  readonly file: string;
-  readonly title: string;
-  readonly text: string;
-  /** The sentence that replaces the note. Its words in brackets become the link. */
-  readonly pointer: string;
-}
-
-export const JOB_IDS: SharedNote = {
-  file: 'shared-options.md',
-  title: 'Job IDs',
-  text: ID_HELP,
-  pointer: 'You can pass [a job ID or a deduplication ID].',
-};
-
-export const EVENT_STREAMS: SharedNote = {
-  file: 'shared-parameters.md',
-  title: 'Interrupted streams',
-  text: ENDING,
-  pointer: 'The stream can be [interrupted].',
-};
+type Pages = Map<string, string>;
 
 const escapeWord = (word: string): string => word.replaceAll(/[^\w]/g, '\\$&');
 
-/** Moves a note to its shared page, and links to it from the pages that had it. */
-export function shareNote(
-  pages: ReadonlyMap<string, string>,
-  { file, title, text, pointer }: SharedNote,
-): Map<string, string> {
-  // Each page wraps the note in other places.
-  const pattern = new RegExp(text.split(/\s+/).map(escapeWord).join('\\s+'), 'g');
-  const link = pointer.replace(']', `](${file}#${anchorOf(title)})`);
-  const section = [`## ${title}`, ...wrapped(text)].join('\n\n');
-  return new Map(
-    Array.from(pages, ([name, page]) => [
-      name,
-      name === file ? `${page}\n${section}\n` : page.replaceAll(pattern, link),
-    ]),
-  );
+/** Matches the note about event streams, which each page wraps in other places. */
+export const STREAM_NOTE = new RegExp(ENDING.split(/\s+/).map(escapeWord).join('\\s+'), 'g');
+
+interface Move {
+  /** Matches the note, and has the global flag. */
+  readonly pattern: RegExp;
+  /** The page and the title of the section that gets the note. */
+  readonly file: string;
+  readonly title: string;
+  /** The text that replaces the note. */
+  readonly pointer?: string;
+}
+
+/** Moves a note from all pages that have it to a new section at the end of one page. */
+export function moveNote(pages: Pages, { pattern, file, title, pointer = '' }: Move): void {
+  const [note] = [...pages.values()].join('\n').match(pattern) ?? [];
+  if (note === undefined) throw new Error(`No page has the note "${title}".`);
+  for (const [name, page] of pages) pages.set(name, page.replaceAll(pattern, pointer));
+  pages.set(file, [pages.get(file), `## ${title}`, ...wrapped(note.trim())].join('\n\n'));
 }

@@ -95,9 +95,8 @@ export function addPeekCommand(program: RrmqCommand): void {
       ]),
     )
     .details(`
-A terminal shows a table with one row per job, followed by the job's
-result, progress or last failure reason. The total follows a list that was cut
-short. Piped output contains only the job bodies.
+A terminal shows each job with its result, progress or last failure reason.
+Piped output contains only the job bodies.
 
 To import an export, use \`rrmq publish --messages\`. If a JSON body has line
 breaks or surrounding whitespace, the field "bodyText" holds its exact text.

@@ -3,7 +3,7 @@ import { sumAnswered } from '@rrmq/contract/internal';
 import { InvalidArgumentError } from 'commander';
 import { type RrmqCommand, defined, isEmpty } from '../../command.ts';
 import { Failure, exitCodes, usageFailure } from '../../failure.ts';
-import { topicArgument } from '../../hints.ts';
+import { ID_HELP, topicArgument } from '../../hints.ts';
 import { pause } from '../../io.ts';
 import { formatMessages } from '../../message-content.ts';
 import type { Session } from '../../session.ts';
@@ -74,7 +74,8 @@ A child is skipped if its parent has handled the failure, as with a refund, and
 so is a parent that died of such a child. If you pass only the IDs of such jobs,
 the exit code is 1.
 
-Instead of a job's ID, you can pass "dedup:" followed by its deduplication ID.
+${ID_HELP}
+
 If an ID is not a dead letter, the others are still moved, and the command exits
 with code 3.
 

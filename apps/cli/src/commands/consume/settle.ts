@@ -160,6 +160,10 @@ interface Verb {
   readonly examples?: readonly string[];
 }
 
+export const TOKENS_HELP = `Put -- before the tokens, because a token can start with a dash. It is safe to
+repeat the command. If some tokens fail, the command still applies to the jobs
+of the remaining tokens.`;
+
 function addSettle(program: RrmqCommand, verb: Verb): Command {
   const { name, description, done, body, examples = [] } = verb;
   const more = examples.map((flags) => `\n  $ rrmq ${name} orders ${flags} -- "$token"`).join('');
@@ -169,9 +173,7 @@ function addSettle(program: RrmqCommand, verb: Verb): Command {
     .argument('<topic>')
     .argument('<token...>', 'Lease tokens printed by `rrmq receive`', collectTokens)
     .details(`
-Put -- before the tokens, because a token can start with a dash. It is safe to
-repeat the command. If some tokens fail, the jobs for the remaining tokens
-are still ${done}.
+${TOKENS_HELP}
 
 Examples:
   $ rrmq ${name} orders -- "$token"${more}`)

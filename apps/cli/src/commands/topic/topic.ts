@@ -323,7 +323,7 @@ function addSet(topic: RrmqCommand): void {
     )
     .details(`
 Settings that you omit keep their current values. Pass "default" to reset a
-numeric setting to the default shown above, or "none" to remove a limit.
+numeric setting to its default, or "none" to remove a limit.
 The command asks for confirmation if the new settings delete stored jobs,
 for example because retention is lowered or dead letters get a limit.
 
