@@ -2,6 +2,7 @@
  * Follows the upgrade steps of the changelog with the real programs of both releases, while applications keep publishing and
  * running durable jobs. Nodes and workers stop gracefully and leases are long, so every function must run exactly once.
  */
+import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -86,7 +87,7 @@ class Operator {
   async install(index: number, release: string): Promise<void> {
     const node = this.cluster.node(index);
     node.signal('SIGTERM');
-    expect(await node.exited).toMatchObject({ code: 0 });
+    assert.equal((await node.exited).code, 0, `${node.stdout}${node.stderr}`);
     this.cluster.env = { ...this.cluster.env, RRMQ_HOLD_VERSION: 'current' };
     this.start(index, release);
     await untilReady(this.cluster.url(index));
@@ -97,7 +98,7 @@ class Operator {
     const env = { RRMQ_TOKEN: ADMIN_TOKEN };
     const patient = [...args, '--timeout', `${PATIENCE_MS}ms`];
     const { code, stdout, stderr } = await rrmq(this.cluster.urls, patient, env, release);
-    expect(code === 0 ? 'success' : `${stdout}${stderr}`).toBe('success');
+    assert.equal(code, 0, `${stdout}${stderr}`);
     return stdout.trim();
   }
 
@@ -166,7 +167,7 @@ class Applications {
       if (setup.release !== release || setup.role !== role) continue;
       const { exit, stderr } = await app.stop();
       this.#running.delete(setup);
-      expect(exit === 0 ? 'success' : `${setup.name}: ${exit} ${stderr}`).toBe('success');
+      assert.equal(exit, 0, `${setup.name} exited with ${exit}: ${stderr}`);
     }
   }
 
@@ -240,8 +241,8 @@ class WaitingJobs {
         const { stats } = await this.#client.topics.get(topic);
         return stats.ready === PORTION && stats.published;
       });
-      expect(published).toBe(done + PORTION);
-      expect(published).toBeLessThan(count);
+      assert.equal(published, done + PORTION);
+      assert(published < count, `${parent.body.label} must have children left to publish`);
     }
   }
 

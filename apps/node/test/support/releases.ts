@@ -16,7 +16,7 @@ const findBuild = (commit: string): string | undefined => process.env[`RRMQ_RELE
 export const CAN_UPGRADE =
   findBuild(RELEASE.commit) !== undefined || process.env['RRMQ_TEST_UPGRADE'] === '1';
 if (!CAN_UPGRADE) process.stderr.write('Upgrades are not tested without RRMQ_TEST_UPGRADE=1.\n');
-export const describeUpgrade = CAN_UPGRADE ? describe : describe.skip;
+export const describeUpgrade: typeof describe.skip = CAN_UPGRADE ? describe : describe.skip;
 
 const buildFolders: TempFolder[] = [];
 
