@@ -41,6 +41,7 @@ const ECOSYSTEM = [
   'apps/cli/test/{backup-choice,backup-missing,backup-open,scratch-directories}',
   'apps/cli/test/{cascades,completion,config,control-characters,exact-bodies,hints,incidents,job-output}',
   'apps/cli/test/{many-subscribers,notices,reference,steps,top,topic-losses,work}',
+  'apps/node/test/chaos/combined',
   'apps/node/test/e2e/{*-example,api-examples,conversations-guide,guides,rescue-recipes,standby-runbook}',
   'apps/node/test/e2e/{dashboard,dashboard-*,monitoring,proxies,sqs-*,tools,web-pages,windows}',
   'apps/node/test/e2e/{foreign-clients,languages,other-runtimes,python-oldest,root-api-clients}',

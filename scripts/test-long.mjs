@@ -57,6 +57,14 @@ const REPLAYS = 'packages/queue/test/support/replays/launch.mjs';
 /** @type {Readonly<Record<string, LongTest>>} */
 const TESTS = {
   mixed: chaos('mixed', 'Every /v1 feature, with kills and restores', { minutes: 30, seed: 1 }),
+  combined: chaos(
+    'combined',
+    'Agents, fan-outs, batches and shared limits, with deploys and kills',
+    {
+      rounds: 20,
+      seed: 1,
+    },
+  ),
   kills: chaos('kill-storm', 'Leader kills under load', { rounds: 20 }),
   salvage: chaos('single-damage', 'Damaged files on a single server', { trials: 200, seed: 1 }),
   forwarding: chaos('forwarding-storm', 'Leader kills while followers forward', {
