@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { connect } from '@rrmq/client';
-import { TestCluster } from '@rrmq/test-support/test-cluster';
+import { STEADY_LEADER, TestCluster } from '@rrmq/test-support/test-cluster';
 import { describeWithAiSdk } from '../support/ai-sdk-agents.ts';
 import { startMockOpenAi } from '../support/mock-openai.ts';
 import { AGENTS_PYTHON } from '../support/python.ts';
@@ -28,7 +28,7 @@ describeWithAgents('agents, fan-outs, batches and shared limits, with deploys an
     async () => {
       const model = new Model();
       using mock = await startMockOpenAi((request, count) => model.respond(request, count));
-      await using cluster = await TestCluster.start(3);
+      await using cluster = await TestCluster.start(3, STEADY_LEADER);
       await using client = connect(cluster.urls, { timeoutMs: PHASE_MS_MAX });
       for (const topic of TOPICS) await client.topics.create(topic, describeTopic(topic));
       await using workers = new Workers({

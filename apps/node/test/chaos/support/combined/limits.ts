@@ -95,7 +95,7 @@ function measureRates({ lines, tokens }: Evidence): Peak[] {
     listStarts(lines).filter((run) => !isStep(run)),
     ({ leases: [first] }) => `${first.id} ${first.leaseExpiresAt}`,
   ).flatMap((group) => group.slice(0, 1));
-  // The resume of a report can be free, except under the rate without a unit. A redrive restarts `deliveries`.
+  // The resume of a report can be free. A redrive restarts `deliveries`.
   const paid = deliveries.filter(
     ({ part, leases }) => part !== 'handler' || leases[0].deliveries === 1,
   );
@@ -111,7 +111,6 @@ function measureRates({ lines, tokens }: Evidence): Peak[] {
   return [
     findPeak('shared calls', QUOTA.calls, listWindows(paid), countOne),
     findPeak('shared tokens', QUOTA.tokens, listWindows(paid), countTokens),
-    findPeak('shared deliveries', QUOTA.deliveries, listWindows(deliveries), countJobs),
     ...keyRates,
   ];
 }

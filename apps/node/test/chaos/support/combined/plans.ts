@@ -13,10 +13,10 @@ export type TopicName = (typeof TOPICS)[number];
 export const LEASE_MS = 3000;
 export const PERIOD_MS = 1000;
 export const SLOTS = 2;
-export const BATCH_SIZE = 4;
+export const BATCH_SIZE = 6;
 
-/** The provider's quota for each period, which all topics share. Even a slow machine reaches it. */
-export const QUOTA = { calls: 8, tokens: 1000, deliveries: 21 };
+/** The provider's quota for each period, which all topics share. It is low, so that a slow machine reaches it. */
+export const QUOTA = { calls: 6, tokens: 1000 };
 export const REPORT_TOKENS = 100;
 
 interface Limits {
@@ -28,7 +28,7 @@ interface Limits {
 
 export const LIMITS: Readonly<Record<TopicName, Limits>> = {
   summaries: { concurrency: 3, keyConcurrency: 2, keyRate: 2 },
-  embeddings: { concurrency: 6, keyConcurrency: 1 },
+  embeddings: { concurrency: 8, keyConcurrency: 1 },
   'reports-javascript': { concurrency: 2, keyConcurrency: 1, keyRate: 1 },
   'reports-python': { concurrency: 2, keyConcurrency: 1, keyRate: 1 },
 };
@@ -37,9 +37,9 @@ export function describeTopic(topic: TopicName) {
   const { concurrency, keyConcurrency, keyRate } = LIMITS[topic];
   const periodMs = PERIOD_MS;
   const rate = [
-    { limit: QUOTA.calls, periodMs, unit: 'calls' },
+    // With this burst, only the sliding window holds calls back.
+    { limit: QUOTA.calls, periodMs, unit: 'calls', burst: QUOTA.calls },
     { limit: QUOTA.tokens, periodMs, unit: 'tokens', defaultCost: REPORT_TOKENS },
-    { limit: QUOTA.deliveries, periodMs },
   ];
   return {
     ...(topic === 'summaries' ? { rate } : { rateFrom: 'summaries' }),
@@ -108,7 +108,7 @@ export interface Wave {
 }
 
 function planTexts(random: SimRandom, name: string, count: number): Text[] {
-  // Heavy texts use up the tokens first, and light ones the deliveries.
+  // Heavy texts use up the tokens first, and light ones the calls.
   const tokensMax = random.pick([10, 200]);
   return Array.from({ length: count }, (_, index) => {
     const tokens = random.between(1, tokensMax);

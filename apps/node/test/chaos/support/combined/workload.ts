@@ -170,7 +170,9 @@ export class Workload {
     // The redrive of a report includes its dead child.
     if (label.includes('/note-')) return;
     model.refused.delete(label);
-    const { changed } = await client.jobs.redrive({ topic, ids: [id] });
+    const { changed, answered } = await client.jobs.redrive({ topic, ids: [id] });
+    // No handler catches the failure of a child.
+    if (answered !== undefined) throw new Error(`A redrive skips ${label}: ${failure?.message}`);
     if (changed > 0)
       this.deaths.set(label, [...(this.deaths.get(label) ?? []), failure?.message ?? '']);
   }
