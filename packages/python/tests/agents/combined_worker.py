@@ -35,8 +35,10 @@ def _create_message(text: Json) -> rrmq.Message[Json]:
 
 
 class Application:
-    def __init__(self, settings: Json) -> None:
+    def __init__(self, client: rrmq.AsyncClient, settings: Json) -> None:
         self.settings = settings
+        self.embeddings: rrmq.AsyncTopic[Json, str] = client.topic("embeddings")
+        self.summaries: rrmq.AsyncTopic[Json, str] = client.topic("summaries")
         self.agent = Agent(create_model(settings["modelUrl"]), deps_type=Job)
 
         @self.agent.tool
@@ -44,7 +46,7 @@ class Application:
             job = context.deps
             with self.track("index", [job]) as run:
                 pages = map(_create_message, job.body["pages"])
-                vectors: list[str] = await job.call_many("pages", "embeddings", pages, inherit=True)
+                vectors = await job.call_many("pages", self.embeddings, pages, inherit=True)
                 return " ".join([*vectors, run])
 
         @self.agent.tool(requires_approval=True)
@@ -79,12 +81,12 @@ class Application:
         review = f"review-{self.settings['version']}"
         await job.step(review, self.perform, review, [job])
         result = await run_agent(job, self.agent, job.body["label"], deps=job, stream=True)
-        outcomes: tuple[list[str], str] = await asyncio.gather(
-            job.call_many("notes", "embeddings", map(_create_message, job.body["notes"]), inherit=True),
-            job.call("summary", "summaries", _create_message(job.body["summary"]), inherit=True),
+        vectors, abstract = await asyncio.gather(
+            job.call_many("notes", self.embeddings, map(_create_message, job.body["notes"]), inherit=True),
+            job.call("summary", self.summaries, _create_message(job.body["summary"]), inherit=True),
         )
         await job.step("close", self.perform, "close", [job])
-        return {"answer": result.output, "vectors": outcomes[0], "abstract": outcomes[1]}
+        return {"answer": result.output, "vectors": vectors, "abstract": abstract}
 
     async def summarize(self, job: Job) -> str:
         await self.perform("summary", [job])
@@ -110,8 +112,8 @@ class Application:
 
 async def start(argument: str) -> list[rrmq.AsyncWorker]:
     settings = json.loads(argument)
-    application = Application(settings)
     client = rrmq.connect_async(settings["urls"])
+    application = Application(client, settings)
     shared: dict[str, Any] = {
         "slots": rrmq.SharedSlots(settings["slots"]),
         "on_failed": application.note_failure,
@@ -120,8 +122,8 @@ async def start(argument: str) -> list[rrmq.AsyncWorker]:
     batches: dict[str, Any] = {"by_key": True, "max_size": settings["batchSize"], "max_wait": 0.1}
     workers = [
         client.topic("reports-python").start(application.write_report, **shared),
-        client.topic("summaries").start(application.summarize, **shared),
-        client.topic("embeddings").start_batch(application.embed, **batches, **shared),
+        application.summaries.start(application.summarize, **shared),
+        application.embeddings.start_batch(application.embed, **batches, **shared),
     ]
     application.write(event="ready")
     return workers
