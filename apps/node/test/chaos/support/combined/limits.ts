@@ -30,7 +30,7 @@ export interface Evidence {
 
 type Weigh = (run: Start) => number;
 
-export function findTopic({ part, sdk }: Start): TopicName {
+function findTopic({ part, sdk }: Start): TopicName {
   if (part === 'batch') return 'embeddings';
   return part === 'summary' ? 'summaries' : `reports-${sdk}`;
 }

@@ -4,7 +4,7 @@ import type { SimRandom } from '@rrmq/raft/testing';
 export const SDKS = ['javascript', 'python'] as const;
 export type Sdk = (typeof SDKS)[number];
 
-export const TENANTS = ['acme', 'globex', 'initech'] as const;
+const TENANTS = ['acme', 'globex', 'initech'] as const;
 
 /** The SDKs name the steps of an agent differently, so each has its own topic of reports. */
 export const TOPICS = ['summaries', 'embeddings', 'reports-javascript', 'reports-python'] as const;
@@ -76,7 +76,7 @@ export interface Text {
  * The body of a durable job. After two steps, its agent fans out over `pages` in one tool, and asks for
  * approval of another. The handler then fans out over `notes`, and calls `summary` beside them.
  */
-export interface Report {
+interface Report {
   readonly label: string;
   readonly workMs: number;
   readonly pages: readonly Text[];
