@@ -9,6 +9,7 @@ import { QueueMachine } from '../../src/queue-machine.ts';
 import { RunningHash } from '../../src/results/state-hash.ts';
 import { MemoryStoreHost } from '../../src/store/memory-store.ts';
 import type { PeekedMessage } from '../../src/views/queue-view.ts';
+import { listStoredFields } from './stored-fields.ts';
 
 /** A log time, followed by a command in base64, the gap of a term start, or a clock step. */
 export type RecordedEntry = readonly [at: number, content: string | number | ClockStep];
@@ -97,6 +98,7 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
   const hasJobs = has(machine, 'jobs');
   const hasMoves = has(machine, 'moveTasks');
   if (hasJobs) hashFlows(hash, machine);
+  if (has(machine, 'sharedRates')) hashText(hash, JSON.stringify(listStoredFields(machine)));
   for (const topic of machine.topics()) {
     for (const { state, total, moved, failure } of (hasMoves && machine.moves(topic)) || [])
       hashText(hash, `${state} ${total} ${moved} ${failure}`);
@@ -128,6 +130,8 @@ function hashMessages(hash: RunningHash, machine: QueueMachine): void {
           for (const { message } of page) hash.add(message.job?.links?.publishedAt ?? 0);
         if (has(machine, 'stableIds'))
           for (const { message } of page) hash.add(message.job?.links?.redrives ?? 0);
+        if (has(machine, 'sharedRates'))
+          for (const { message } of page) hashText(hash, JSON.stringify(message.job?.cost));
       }
     }
   }
