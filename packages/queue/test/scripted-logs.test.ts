@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import * as current from '@rrmq/queue';
+import { BACKUP_SCRIPTS } from './support/former-rules/backup-scripts.ts';
 import { BUDGET_SCRIPTS } from './support/former-rules/budget-scripts.ts';
 import { FEATURE_SCRIPTS } from './support/former-rules/feature-scripts.ts';
 import { KEY_SCRIPTS } from './support/former-rules/key-scripts.ts';
@@ -16,6 +17,7 @@ const SCRIPTS = [
   ...RESTORE_SCRIPTS,
   ...STEP_SCRIPTS,
   ...FEATURE_SCRIPTS,
+  ...BACKUP_SCRIPTS,
 ];
 
 /** See "Recorded logs" in docs/internals/testing.md. */

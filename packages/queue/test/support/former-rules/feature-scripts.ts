@@ -29,6 +29,8 @@ export const FEATURE_SCRIPTS: readonly RuleScript[] = [
   withFeature('freedDedupIds', 'the dedup IDs of jobs that will never run'),
   withFeature('successorJobs', 'a follow-up message with the dedup ID of its own job'),
   withFeature('unreportedCrashes', 'an expired prefetch under a crash limit'),
+  withFeature('restoredRuns', 'a run of a schedule that a restore has paused'),
+  withFeature('lastingTimerHolds', 'a timeout during an explicit pause after a restore'),
   {
     name: 'a restore of a dropped result',
     version: FEATURES.droppedResults,
@@ -93,6 +95,26 @@ export const FEATURE_SCRIPTS: readonly RuleScript[] = [
       t.record('job', [APPROVAL], SUSPEND);
       t.run({ kind: 'resume-job', topic: 't', token: t.delivery('job').token, prefetch: true });
       t.pass(600_000).advance();
+    },
+  },
+  {
+    // The recorder leaves out the commands that cannot be decoded.
+    name: 'batches of flows at and above the limit on their steps',
+    version: FEATURES.flowBatches,
+    play(t) {
+      const message = { contentType: '', body: '' };
+      const createFlow = (length: number) => ({
+        steps: Array.from({ length }, (_, at) => ({
+          name: `${at}`,
+          topic: 't',
+          after: [],
+          runAnyway: false,
+          message,
+        })),
+        retentionMs: 0,
+      });
+      for (const length of [501, 500])
+        t.run({ kind: 'publish-flow-batch', flows: [createFlow(500), createFlow(length)] });
     },
   },
 ];
