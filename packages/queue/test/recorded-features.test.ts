@@ -54,9 +54,12 @@ function listLogs(version: number): readonly TitledLog[] {
 
 /** Returns a log of the feature's own version whose outcome changes if no cluster has the feature. */
 async function findLogThatNeeds(feature: Feature): Promise<TitledLog | undefined> {
+  const logs = listLogs(VERSIONS.find((each) => each >= FEATURES[feature]) ?? 0);
+  // A script that names the feature saves the search, which is long if only large logs need the feature.
+  const named = logs.filter(({ name }) => name.endsWith(`, with ${feature}`));
   build.FEATURES[feature] = UNREACHED_VERSION;
   try {
-    for (const log of listLogs(VERSIONS.find((each) => each >= FEATURES[feature]) ?? 0))
+    for (const log of [...named, ...logs])
       if (!(await keepsOutcome(build, log).catch(() => false))) return log;
     return undefined;
   } finally {

@@ -1,6 +1,7 @@
 // Scripts for the features that the random logs of their own version miss. See `recorded-features.test.ts`.
 import assert from 'node:assert/strict';
 import { FEATURES, type Feature } from '@rrmq/contract/features';
+import { LARGE_RESULT_BYTES_MAX } from '../../../src/limits.ts';
 import { encodeDroppedResult } from '../../../src/message/stored-result.ts';
 import { APPROVAL, SUSPEND, step } from '../step-updates.ts';
 import { BUDGET_SCRIPTS } from './budget-scripts.ts';
@@ -95,6 +96,16 @@ export const FEATURE_SCRIPTS: readonly RuleScript[] = [
       t.record('job', [APPROVAL], SUSPEND);
       t.run({ kind: 'resume-job', topic: 't', token: t.delivery('job').token, prefetch: true });
       t.pass(600_000).advance();
+    },
+  },
+  {
+    name: 'a result above the former limit, with bodySizedResults',
+    version: FEATURES.bodySizedResults,
+    play(t) {
+      t.create('t', { retention: { maxMessages: 1 } });
+      t.publish('job');
+      t.receive();
+      t.ack('job', { result: '1'.repeat(LARGE_RESULT_BYTES_MAX + 1) });
     },
   },
   {
