@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+import threading
 import time
 from collections.abc import Awaitable
 from typing import Any
@@ -10,6 +11,7 @@ import pytest
 from cluster import TIMEOUT, Cluster
 
 import rrmq
+from rrmq._steps.failures import Failures
 
 pytestmark = pytest.mark.anyio
 
@@ -187,3 +189,47 @@ async def test_a_redrive_repeats_only_the_steps_that_failed_or_were_cancelled(
     await asyncio.to_thread(cluster.api, "POST", f"topics/{async_topic.name}/dead/redrive")
     await async_topic.wait_for(id, timeout=TIMEOUT)
     assert (calls.count("charge"), calls.count("work")) == (3, 1 if combinator == "gather" else 2)
+
+
+async def test_a_redrive_skips_a_failed_child_whose_call_was_cancelled_before_a_refund(
+    cluster: Cluster, async_topic: rrmq.AsyncTopic, target: rrmq.Topic, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    calls: list[str] = []
+    has_started, is_blocked, has_arrived = threading.Event(), threading.Event(), threading.Event()
+    receive = Failures.receive
+
+    def note_arrival(*args: Any) -> Any:
+        has_arrived.set()
+        return receive(*args)
+
+    def ship(job: rrmq.Job) -> None:
+        calls.append("ship")
+        has_started.set()
+        is_blocked.wait(TIMEOUT)
+        raise rrmq.Reject("The carrier has refused the parcel.")
+
+    async def handle(job: rrmq.AsyncJob) -> None:
+        shipment = asyncio.ensure_future(job.call("ship", target.name, 1))
+        await asyncio.to_thread(has_started.wait, TIMEOUT)
+        # The failure arrives while the loop is busy, so the cancelled task never sees it.
+        is_blocked.set()
+        has_arrived.wait(TIMEOUT)
+        shipment.cancel()
+        await asyncio.wait([shipment])
+        await job.step("refund", calls.append, "refund")
+        if job.redrives == 0:
+            raise rrmq.Reject("The report has failed.")
+
+    monkeypatch.setattr(Failures, "receive", note_arrival)
+    with target.start(ship):
+        async with async_topic.start(handle, idle=TIMEOUT):
+            id = (await async_topic.publish(1)).id
+            await asyncio.to_thread(cluster.wait_for_state, async_topic.name, id, "dead")
+            steps = await async_topic.steps(id)
+            assert [(each["name"], each["phase"]) for each in steps] == [
+                ("ship", "caught"),
+                ("refund", "completed"),
+            ]
+            await asyncio.to_thread(cluster.api, "POST", f"topics/{async_topic.name}/dead/redrive")
+            await async_topic.wait_for(id, timeout=TIMEOUT)
+    assert calls == ["ship", "refund"]
