@@ -39,7 +39,7 @@ export function findDueBatch(
   // The key that a command leases or unblocks may have a further batch with a higher priority.
   if ((isSettling || taken.length > 0) && !bounds.hasOnePriority) return undefined;
   // The outcome of a step may release a job with any priority.
-  if (isSettling && topic.jobs?.hasSteps === true) return undefined;
+  if (isSettling && topic.jobs?.hasSteps === true && state.flows.record.rows > 0) return undefined;
   const notBefore = bounds.findNotBefore(max, fillMs);
   if (notBefore > now) return { ...next, at: Math.min(notBefore, urgentAt) };
   const takenKeys = new Set(taken.map((each) => (each.kind === 'key' ? each.key : undefined)));
