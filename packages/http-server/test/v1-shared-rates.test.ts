@@ -79,7 +79,7 @@ describe('the rates of a topic', () => {
     expect((await settingsOf(t))['rate']).toEqual([{ ...TOKENS, burst: 100 }]);
   });
 
-  it('need the open cluster version, except for one rate without a unit', async () => {
+  it('need cluster version 28, except for one rate without a unit', async () => {
     await using t = await JobCalls.start({ rate: [PLAIN] }, {}, FEATURES.sharedRates - 1);
     await t.publish();
     const token = await t.lease();

@@ -670,12 +670,12 @@ const version27: Row[] = [
   ],
 ];
 
-/** The commands and fields of cluster version 28. A row can change until `FROZEN_VERSION_MAX` reaches 28. */
 const DEDUPLICATED = { contentType: '', body: Buffer.from('a'), dedupId: 'd' };
 
 /** A cost of 2 in the unit `a` and of 2^32 in the unit `b`. */
 const COST_HEX = '02 01000000 61 0200000000000000 01000000 62 0000000001000000';
 
+/** The commands and fields of cluster version 28. Add rows but never change one. */
 const version28: Row[] = [
   createWith(
     'rates',

@@ -11,7 +11,7 @@ import { type ScriptedLog, computeOutcome, readScriptedLogs } from './scripted-l
  * next version is open while its release is built, and `pnpm release` refuses to run until it is
  * recorded. See "Recorded logs" in docs/internals/testing.md.
  */
-export const FROZEN_VERSION_MAX = 27;
+export const FROZEN_VERSION_MAX = 28;
 
 /** The frozen versions. Version 4 was never released, and the logs of version 5 contain its command. */
 export const VERSIONS = Array.from({ length: FROZEN_VERSION_MAX - 2 }, (_, at) => at + 3).filter(
