@@ -134,10 +134,11 @@ export function publishFollowUps(
   const deadLetters = new Map<FollowUp | undefined, JobId>();
   const batches: Deduplicated[] = [];
   const fanOuts: FanOut[] = [];
-  for (const name of new Set(followUps.map(({ topic }) => topic))) {
-    const source = state.topics.find((topic) => topic.name === name);
-    if (source === undefined) return 'unknown-target';
-    const own = followUps.filter(({ topic }) => topic === name);
+  const names = [...new Set(followUps.map(({ topic }) => topic))];
+  const sources = names.flatMap((name) => state.topics.filter((topic) => topic.name === name));
+  if (sources.length < names.length) return 'unknown-target';
+  for (const source of sources) {
+    const own = followUps.filter(({ topic }) => topic === source.name);
     const messages = own.map((each) => each.message);
     const found = deduplicate(state, source, messages, { acked });
     for (const { position, sequence } of found.repeated.filter(({ isDead }) => isDead)) {

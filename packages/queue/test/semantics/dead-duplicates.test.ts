@@ -45,6 +45,18 @@ describeRules('the duplicate of a dead letter', (start) => {
     expect(t.stats()).toMatchObject({ deduplicated: 3 });
   });
 
+  it('is not the reported reason if a later follow-up has no topic', async () => {
+    const t = await start();
+    addDeadLetter(t);
+    t.publish('parent');
+    t.receive();
+    const publish = [
+      { topic: 't', message: messageOf('dead') },
+      { topic: 'missing', message: messageOf('a') },
+    ];
+    expect(t.ack('parent', { publish })).toEqual({ ok: false, code: 'unknown-target' });
+  });
+
   it('is the only follow-up that is skipped, and its ack succeeds', async () => {
     const t = await start();
     t.create('u');
