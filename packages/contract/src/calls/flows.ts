@@ -303,7 +303,7 @@ export const flowEndpoints = {
         ],
       }),
     },
-    errors: ['member-outdated', 'restoring', 'disk-full'],
+    errors: ['forbidden', 'member-outdated', 'restoring', 'disk-full'],
     examples: [
       {
         body: {
