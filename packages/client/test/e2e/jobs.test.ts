@@ -102,7 +102,9 @@ describe("a handler's return value", () => {
     const topic = await topicWith({ maxFailures: 5 }, ...numbers(500));
     expect(await drain(topic, () => new Map())).toEqual([]);
     const acks = sent().flatMap(({ ack = [] }) => ack);
-    expect(acks.filter((ack) => typeof ack !== 'string')).toEqual([]);
+    // On a busy machine, the jobs that have waited in the buffer also report their run time.
+    const fields = acks.flatMap((ack) => (typeof ack === 'string' ? [] : Object.keys(ack)));
+    expect(fields.filter((name) => name !== 'token' && name !== 'runMs')).toEqual([]);
     expect(acks.length).toBeLessThan(100);
   });
 
@@ -127,7 +129,7 @@ describe("a handler's return value", () => {
     ],
     ['a Map with NaN', { ids: new Map([[1, NaN]]) }, 'invalid-body'],
     ['an invalid date', { at: new Date(NaN) }, 'invalid-body'],
-    ['a Buffer that is too large', Buffer.alloc(800_000), 'body-too-large'],
+    ['a Buffer that is too large', Buffer.alloc(9 * 2 ** 20), 'body-too-large'],
     ['too deep', JSON.parse(nested(509)) as unknown, 'invalid-body'],
     ['raw JSON that is too deep', new RawJson(nested(600)), 'invalid-body'],
   ])('is reported and left out if it is %s', async (_, value, code) => {

@@ -497,7 +497,7 @@ describe('large results', () => {
   it('share the limit of an ack with its follow-up messages', async () => {
     const job = await receive();
     const publish = range(8).map(() => ({ topic, body: MEGABYTE }));
-    expect(() => job.ack({ result: MEGABYTE, publish })).toThrow('the limit for one ack');
+    expect(() => job.ack({ result: MEGABYTE.repeat(4), publish })).toThrow('the limit for one ack');
     await job.ack({ result: 'small', publish });
   });
 

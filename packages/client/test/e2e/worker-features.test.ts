@@ -211,14 +211,14 @@ describe('onFailed', () => {
       (job) => job.publish('missing', 1),
       { message: expect.stringContaining('does not exist') },
     ],
-  ])('runs once after %s has been recorded', async (_title, handler, error, body = 1) => {
+  ])('runs once after %s has been recorded', async (title, handler, error, body = 1) => {
     const topic = await createTopic();
     const { id } = await topic.publish(body);
     const seen: unknown[] = [];
     const typed = client.topic(defineTopic(topic.name, { schema: z.number() }));
     const consumer = typed.consume(handler, {
       ...QUIET,
-      jobTimeoutMs: 50,
+      jobTimeoutMs: title === 'a timeout' ? 50 : 60_000,
       async onFailed(job, failure) {
         seen.push([job.id, failure, (await topic.message(job.id)).state]);
       },

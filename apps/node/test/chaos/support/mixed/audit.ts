@@ -37,9 +37,11 @@ function withoutLocalStats(topic: Pick<TopicBody, 'stats'>): object {
   return { ...topic, stats };
 }
 
-/** Leaves out the start and the worker of an attempt that has not completed, which each node only observes. */
+/** Leaves out what each node only observes: a job's total run time, and the start and the worker of an unfinished attempt. */
 const withoutObservations = (message: PeekedBody): object =>
-  message.state === 'completed' ? message : { ...message, startedAt: undefined, worker: undefined };
+  message.state === 'completed'
+    ? { ...message, runMs: undefined }
+    : { ...message, startedAt: undefined, worker: undefined };
 
 /** Leaves out how the job of a run ended if that job is no longer stored, because only a node's memory has that outcome. */
 function withoutRemovedJobs(
