@@ -18,6 +18,7 @@ import rrmq
 from rrmq._steps.inspections import Inspection, inspect_soon
 from rrmq._steps.own_tasks import Survey
 from rrmq._steps.run_activity import PROVISIONAL_INSPECTIONS, RunActivity
+from rrmq._steps.run_suspender import RunSuspender
 
 SHARED_POOL = ThreadPoolExecutor(4)
 LOOPS = [("asyncio", {"use_uvloop": each}) for each in (False, True)]
@@ -50,6 +51,20 @@ def is_seen_working(monkeypatch: pytest.MonkeyPatch) -> threading.Event:
 
     monkeypatch.setattr(RunActivity, "_conclude", observe)
     return event
+
+
+@pytest.fixture
+def resumes(monkeypatch: pytest.MonkeyPatch) -> list[RunSuspender]:
+    """Lists the runs that have taken their suspended job back, which counts as a delivery each time."""
+    runs: list[RunSuspender] = []
+    resume = RunSuspender._resume
+
+    async def observe(suspender: RunSuspender) -> None:
+        runs.append(suspender)
+        await resume(suspender)
+
+    monkeypatch.setattr(RunSuspender, "_resume", observe)
+    return runs
 
 
 def retry_later(job: rrmq.Job) -> None:
@@ -98,10 +113,13 @@ THREADED_WAITS: dict[str, Callable[[rrmq.Job, rrmq.Topic], object]] = {
     "as_completed": lambda job, _: next(as_completed([SHARED_POOL.submit(job.sleep, "a", 3600)])).result(),
 }
 
+# Without an idle period, the first thread's call can suspend the job before the second thread makes its own.
+WAITS_WITH_TWO_THREADS = ("map", "shutdown", "wait")
+
 
 @pytest.mark.parametrize("kind", THREADED_WAITS)
 def test_a_thread_that_only_waits_is_unwound(
-    cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic, kind: str
+    cluster: Cluster, topic: rrmq.Topic, target: rrmq.Topic, resumes: list[RunSuspender], kind: str
 ) -> None:
     runs = Runs()
 
@@ -113,8 +131,32 @@ def test_a_thread_that_only_waits_is_unwound(
         id = topic.publish(1).id
         until(lambda: runs.ended)
     message = cluster.message(topic.name, id)
-    assert (runs.started, message["deliveries"], message["failures"]) == (1, 1, 0)
+    assert len(resumes) <= (1 if kind in WAITS_WITH_TWO_THREADS else 0)
+    assert (runs.started, message["deliveries"], message["failures"]) == (1, 1 + len(resumes), 0)
     assert message["state"] not in ("ready", "completed")
+
+
+def test_a_thread_that_waits_after_the_suspension_takes_the_job_back_once(
+    cluster: Cluster, topic: rrmq.Topic
+) -> None:
+    runs = Runs()
+
+    def handle(job: rrmq.Job) -> None:
+        def wait_late() -> None:
+            cluster.wait_for_state(topic.name, job.id, "waiting")
+            job.wait_for_signal("b")
+
+        with runs.counting(), ThreadPoolExecutor(2) as pool:
+            pool.submit(job.wait_for_signal, "a")
+            pool.submit(wait_late)
+            pool.submit(job.wait_for_signal, "c")
+
+    with topic.start(handle, idle=0):
+        id = topic.publish(1).id
+        until(lambda: runs.ended)
+    message = cluster.message(topic.name, id)
+    assert (runs.started, message["deliveries"], message["failures"]) == (1, 2, 0)
+    assert message["state"] == "waiting"
 
 
 @pytest.mark.parametrize("kind", ["thread", "grandchild", "pool", "shared pool", "own thread", "timeout"])
