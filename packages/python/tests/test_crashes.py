@@ -12,14 +12,16 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cluster import Cluster, until
+from cluster import TIMEOUT, Cluster, until
 from test_command import Command
 
 import rrmq
 from rrmq._command.ring import Ring
+from rrmq._consuming import consumer_leases
 from rrmq._consuming.lease_extender import LeaseExtender
 from rrmq._consuming.prefetch_buffer import PrefetchBuffer
 from rrmq._consuming.prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
+from rrmq._consuming.settler import Settler
 from rrmq._messages.delivery import Delivery
 from rrmq._transport.transport import Transport
 
@@ -211,3 +213,45 @@ def test_the_values_in_a_ring_never_overlap() -> None:
         if spans and chance.random() < 0.4:
             ring.free(freed := chance.choice(list(spans)[:2]))
             del spans[freed]
+
+
+def test_a_job_starts_only_after_the_ack_of_a_job_that_has_no_crash_left(
+    cluster: Cluster, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=3))
+    once = topic.publish("once", max_crashes=1).id
+    topic.publish("next")
+    send, states = Settler._send, []
+
+    async def send_late(settler: Settler, batch: list[Any]) -> None:
+        await asyncio.sleep(0.2)
+        await send(settler, batch)
+
+    def handle(job: rrmq.Job) -> None:
+        if job.body == "next":
+            states.append(cluster.message(topic.name, once)["state"])
+
+    monkeypatch.setattr(Settler, "_send", send_late)
+    monkeypatch.setattr(Settler, "count_lendable", lambda *_, **__: 0)
+    monkeypatch.setattr(consumer_leases, "OUTCOME_SECONDS_MAX", TIMEOUT)
+    with topic.start(handle, concurrency=1, prefetch=10):
+        until(lambda: states)
+    assert states == ["completed"]
+
+
+def test_a_blocked_ack_delays_the_next_job_only_briefly(
+    cluster: Cluster, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=1))
+    full = client.topic(cluster.create_topic(limits={"maxMessages": 1}))
+    full.publish("filler")
+    blocked, following = (topic.publish(each).id for each in ("blocked", "following"))
+
+    def handle(job: rrmq.Job) -> None:
+        if job.body == "blocked":
+            job.publish(full, "follow-up")
+
+    monkeypatch.setattr(consumer_leases, "OUTCOME_SECONDS_MAX", 0.1)
+    with topic.start(handle, concurrency=1):
+        cluster.wait_for_state(topic.name, following, "completed")
+        assert cluster.message(topic.name, blocked)["state"] == "leased"

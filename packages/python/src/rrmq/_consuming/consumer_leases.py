@@ -1,6 +1,7 @@
 """Holds the leases of one consumer. It takes each job's outcome once, and sends it after the job's output."""
 
 import asyncio
+from collections.abc import Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from time import monotonic
@@ -37,6 +38,8 @@ from .ticker import Ticker
 LARGE_RESULTS_BYTES_MAX = 32 * 2**20
 # A step function starts without asking the cluster while less than this fraction of the lease has passed.
 LEASE_TRUSTED = 0.75
+# A start waits at most this long for the previous outcome, because a full topic can block an ack for hours.
+OUTCOME_SECONDS_MAX = 2
 
 
 class LeaseParts(Controls, Protocol):
@@ -91,6 +94,20 @@ class ConsumerLeases:
     async def confirm(self, delivery: Delivery) -> bool:
         """Extends a lease now, and returns whether the cluster responded. A lost lease interrupts the job."""
         return await self.extender.extend([delivery], SILENCE_SECONDS)
+
+    async def announce(self, deliveries: Sequence[Delivery], *, has_waited: bool) -> None:
+        """Reports that jobs start, and waits for the outcomes of the previously announced jobs.
+
+        Those outcomes have their own request, and a crash would turn a finished job into a dead letter.
+        """
+        finished = [each for each in self.extender.announced if each.outcome == "sent"]
+        if finished:
+            self.settler.wake.set()
+        await self.extender.announce(deliveries, has_waited=has_waited)
+        if not self.held.isdisjoint(finished):
+            confirmed = self._parts.ticker.wait_until(lambda: self.held.isdisjoint(finished))
+            with suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(confirmed, OUTCOME_SECONDS_MAX)
 
     async def spare(self, delivery: Delivery) -> None:
         """Marks the lease of a spared job as prefetched."""

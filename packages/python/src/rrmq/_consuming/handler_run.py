@@ -117,7 +117,7 @@ class HandlerRun(HandlerCall[Delivery]):
         if was_queued := self.deliveries[0].stage == "queued":
             await parts.isolation.wait_for_turn(parts, self.deliveries[0])
         self._restart_in("announcing")
-        await parts.leases.extender.announce(self.deliveries, has_waited=was_queued or self.is_batch)
+        await parts.leases.announce(self.deliveries, has_waited=was_queued or self.is_batch)
         self._restart_in("running")
         parts.buffer.note_announced(self.deliveries, self._since)
 

@@ -48,14 +48,14 @@ class LeaseExtender:
         self.held: set[Delivery] = set()
         # The jobs that are being suspended. Their leases are still extended, because the cluster may refuse.
         self.suspending: set[Delivery] = set()
+        # The latest jobs that had to be announced. The next start waits for their outcomes.
+        self.announced: list[Delivery] = []
         self._transport = transport
         self._topic = topic
         self._slots = slots
         self._on_lost = on_lost
         self._observer = observer
         self._known_at = -math.inf
-        # After a job that had to be announced, the next start waits too, so that a crash spares that outcome.
-        self._follows_announced = False
         self._extensions: set[asyncio.Task[bool]] = set()
         # Tells the leader how long a job may run, so that it does not report the job as stuck.
         self.timeout_preference: str = ""
@@ -68,7 +68,7 @@ class LeaseExtender:
         self.timeout_preference = "" if limit == math.inf else f"job-timeout={math.ceil(limit * 1000)}"
 
     def needs_announcement(self, delivery: Delivery) -> bool:
-        must_wait = self._follows_announced and delivery.max_crashes is not None
+        must_wait = bool(self.announced) and delivery.max_crashes is not None
         return must_wait or self._needs_own_announcement(delivery)
 
     def _needs_own_announcement(self, delivery: Delivery) -> bool:
@@ -85,7 +85,7 @@ class LeaseExtender:
         for each in starting:
             each.stage = "announcing"
         has_failed = starting and not await self.extend(starting, self._transport.timeout)
-        self._follows_announced = any(map(self._needs_own_announcement, starting))
+        self.announced = [each for each in starting if self._needs_own_announcement(each)]
         for each in starting:
             if has_failed:
                 each.interrupt()
