@@ -18,11 +18,13 @@ from test_command import Command
 import rrmq
 from rrmq._command.ring import Ring
 from rrmq._consuming import consumer_leases
+from rrmq._consuming.consumer_leases import ConsumerLeases
 from rrmq._consuming.lease_extender import LeaseExtender
 from rrmq._consuming.prefetch_buffer import PrefetchBuffer
 from rrmq._consuming.prefetch_size import WAITING_SECONDS_MAX, PrefetchSize
 from rrmq._consuming.settler import Settler
 from rrmq._messages.delivery import Delivery
+from rrmq._platform.service_stop import service_stop
 from rrmq._transport.transport import Transport
 
 
@@ -215,33 +217,66 @@ def test_the_values_in_a_ring_never_overlap() -> None:
             del spans[freed]
 
 
-def test_a_job_starts_only_after_the_ack_of_a_job_that_has_no_crash_left(
-    cluster: Cluster, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=3))
-    once = topic.publish("once", max_crashes=1).id
-    topic.publish("next")
-    send, states = Settler._send, []
+@pytest.fixture
+def late_acks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Delays every settle request, so that the report of the next start overtakes it."""
+    send = Settler._send
 
     async def send_late(settler: Settler, batch: list[Any]) -> None:
         await asyncio.sleep(0.2)
         await send(settler, batch)
 
+    monkeypatch.setattr(Settler, "_send", send_late)
+    monkeypatch.setattr(Settler, "count_lendable", lambda *_, **__: 0)
+
+
+@pytest.fixture
+def endless_wait(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Lets a start wait for the previous outcomes for longer than any test."""
+    monkeypatch.setattr(consumer_leases, "OUTCOME_SECONDS_MAX", 10 * TIMEOUT)
+
+
+@pytest.mark.usefixtures("late_acks", "endless_wait")
+def test_a_job_starts_only_after_the_ack_of_a_job_that_has_no_crash_left(
+    cluster: Cluster, client: rrmq.Client
+) -> None:
+    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=3))
+    once = topic.publish("once", max_crashes=1).id
+    topic.publish("next")
+    states: list[str] = []
+
     def handle(job: rrmq.Job) -> None:
         if job.body == "next":
             states.append(cluster.message(topic.name, once)["state"])
 
-    monkeypatch.setattr(Settler, "_send", send_late)
-    monkeypatch.setattr(Settler, "count_lendable", lambda *_, **__: 0)
-    monkeypatch.setattr(consumer_leases, "OUTCOME_SECONDS_MAX", TIMEOUT)
     with topic.start(handle, concurrency=1, prefetch=10):
         until(lambda: states)
     assert states == ["completed"]
 
 
-def test_a_blocked_ack_delays_the_next_job_only_briefly(
-    cluster: Cluster, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.usefixtures("late_acks", "endless_wait")
+def test_a_batch_starts_only_after_all_acks_of_an_ordered_batch(
+    cluster: Cluster, client: rrmq.Client, target: rrmq.Topic
 ) -> None:
+    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=1))
+    ids = [topic.publish(number, key="first").id for number in range(3)]
+    topic.publish("next", key="second")
+    states: list[str] = []
+
+    def handle(jobs: list[rrmq.BatchJob]) -> None:
+        if jobs[0].key == "second":
+            states.extend(cluster.message(topic.name, id)["state"] for id in reversed(ids))
+        # With a follow-up, each ack waits for the response to the previous one.
+        for job in jobs:
+            job.publish(target, "follow-up")
+
+    with topic.start_batch(handle, by_key=True):
+        until(lambda: len(states) == len(ids))
+    assert states == ["completed"] * len(ids)
+
+
+@pytest.mark.usefixtures("endless_wait")
+def test_a_blocked_ack_does_not_hold_up_the_next_job(cluster: Cluster, client: rrmq.Client) -> None:
     topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=1))
     full = client.topic(cluster.create_topic(limits={"maxMessages": 1}))
     full.publish("filler")
@@ -251,7 +286,35 @@ def test_a_blocked_ack_delays_the_next_job_only_briefly(
         if job.body == "blocked":
             job.publish(full, "follow-up")
 
-    monkeypatch.setattr(consumer_leases, "OUTCOME_SECONDS_MAX", 0.1)
     with topic.start(handle, concurrency=1):
         cluster.wait_for_state(topic.name, following, "completed")
         assert cluster.message(topic.name, blocked)["state"] == "leased"
+
+
+@pytest.mark.usefixtures("endless_wait")
+def test_a_failure_that_waits_for_a_stop_signal_does_not_hold_up_the_next_job(
+    cluster: Cluster, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=1))
+    failing, following = (topic.publish(each).id for each in ("failing", "following"))
+
+    def handle(job: rrmq.Job) -> None:
+        if job.body == "failing":
+            raise ValueError("The subprocess has failed.")
+
+    # The wait for the signal lasts until the test ends it.
+    has_waited, prepare = threading.Event(), ConsumerLeases._prepare
+
+    async def prepare_late(leases: ConsumerLeases, settlement: Any) -> None:
+        await asyncio.to_thread(has_waited.wait, 2 * TIMEOUT)
+        await prepare(leases, settlement)
+
+    monkeypatch.setattr(service_stop, "assess_failure", lambda: 0.01)
+    monkeypatch.setattr(ConsumerLeases, "_prepare", prepare_late)
+    with topic.start(handle, concurrency=1):
+        try:
+            cluster.wait_for_state(topic.name, following, "completed")
+            assert cluster.message(topic.name, failing)["state"] == "leased"
+        finally:
+            has_waited.set()
+        cluster.wait_for_state(topic.name, failing, "dead")

@@ -21,7 +21,7 @@ from .._handlers.settlements import (
 )
 from .._messages.codec import TopicCodec, encode, with_field
 from .._messages.cost import Cost, to_cost
-from .._messages.delivery import Delivery, OutcomeState
+from .._messages.delivery import NO_RUN, Delivery, OutcomeState
 from .._platform.loop import submit
 from .._platform.service_stop import service_stop
 from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
@@ -38,7 +38,7 @@ from .ticker import Ticker
 LARGE_RESULTS_BYTES_MAX = 32 * 2**20
 # A step function starts without asking the cluster while less than this fraction of the lease has passed.
 LEASE_TRUSTED = 0.75
-# A start waits at most this long for the previous outcome, because a full topic can block an ack for hours.
+# A start waits at most this long for the previous outcomes, because a disk that is low can refuse them.
 OUTCOME_SECONDS_MAX = 2
 
 
@@ -50,6 +50,11 @@ class LeaseParts(Controls, Protocol):
     buffer: PrefetchBuffer
     hooks: CompletionHooks
     ticker: Ticker
+
+
+def _has_finished(delivery: Delivery) -> bool:
+    """Returns whether a job's outcome is on its way, or only waits for the earlier ones of its batch."""
+    return delivery.outcome == "sent" or (delivery.outcome == "held" and delivery.run is NO_RUN)
 
 
 class ConsumerLeases:
@@ -100,14 +105,21 @@ class ConsumerLeases:
 
         Those outcomes have their own request, and a crash would turn a finished job into a dead letter.
         """
-        finished = [each for each in self.extender.announced if each.outcome == "sent"]
+        finished = [each for each in self.extender.announced if _has_finished(each)]
+
+        def is_settled() -> bool:
+            unconfirmed = [each for each in finished if each in self.held]
+            # One delayed outcome also holds up the later ones of an ordered batch.
+            return not unconfirmed or any(each.is_outcome_delayed for each in unconfirmed)
+
         if finished:
             self.settler.wake.set()
         await self.extender.announce(deliveries, has_waited=has_waited)
-        if not self.held.isdisjoint(finished):
-            confirmed = self._parts.ticker.wait_until(lambda: self.held.isdisjoint(finished))
+        if not is_settled():
             with suppress(asyncio.TimeoutError):
-                await asyncio.wait_for(confirmed, OUTCOME_SECONDS_MAX)
+                await asyncio.wait_for(self._parts.ticker.wait_until(is_settled), OUTCOME_SECONDS_MAX)
+            for each in deliveries:
+                each.started_at = monotonic()
 
     async def spare(self, delivery: Delivery) -> None:
         """Marks the lease of a spared job as prefetched."""
@@ -229,6 +241,7 @@ class ConsumerLeases:
         """Passes an outcome to the settler. Only `conclude` and `OrderedBatch` call it, with the lock."""
         delivery = settlement.delivery
         delivery.outcome = "sent"
+        delivery.is_outcome_delayed = bool(settlement.stop_seconds)
         if settlement.stop_seconds != 0:
             self._parts.observer.note_decided(self._parts, settlement)
         if delivery in self.progress:

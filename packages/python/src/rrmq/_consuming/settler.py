@@ -256,5 +256,6 @@ class Settler:
                 self.unsent.append(Settlement(delivery, "release"))
         else:
             # The job keeps its lease, because running the handler again would repeat its side effects.
+            delivery.is_outcome_delayed = True
             settlement.pause = min(settlement.pause * 2 or 0.05, 2)
             self._blocked[settlement] = monotonic() + settlement.pause
