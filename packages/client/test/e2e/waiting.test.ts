@@ -22,8 +22,9 @@ describe('waiting for a job', () => {
     await queue.close();
   });
 
-  async function newTopic(): Promise<Topic<number, number>> {
-    return client.topic((await client.topics.create(`t${++topics}`, SETTINGS)).name);
+  async function newTopic(settings = {}): Promise<Topic<number, number>> {
+    const { name } = await client.topics.create(`t${++topics}`, { ...SETTINGS, ...settings });
+    return client.topic(name);
   }
 
   const firstId = (topic: Topic<number, number>): Promise<string> =>
@@ -56,7 +57,8 @@ describe('waiting for a job', () => {
   });
 
   it('shares requests between calls, and gives each call its own outcome', async () => {
-    const topic = await newTopic();
+    // Without this setting, the duplicate of a dead letter is refused instead of awaited.
+    const topic = await newTopic({ dedupStrict: true });
     const calls: string[] = [];
     await using other = connect(queue.url, { onRequest: ({ call }) => calls.push(call) });
     await using _ = topic.consume(
