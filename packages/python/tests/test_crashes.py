@@ -254,27 +254,6 @@ def test_a_job_starts_only_after_the_ack_of_a_job_that_has_no_crash_left(
     assert states == ["completed"]
 
 
-@pytest.mark.usefixtures("late_acks", "endless_wait")
-def test_a_batch_starts_only_after_all_acks_of_an_ordered_batch(
-    cluster: Cluster, client: rrmq.Client, target: rrmq.Topic
-) -> None:
-    topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=1))
-    ids = [topic.publish(number, key="first").id for number in range(3)]
-    topic.publish("next", key="second")
-    states: list[str] = []
-
-    def handle(jobs: list[rrmq.BatchJob]) -> None:
-        if jobs[0].key == "second":
-            states.extend(cluster.message(topic.name, id)["state"] for id in reversed(ids))
-        # With a follow-up, each ack waits for the response to the previous one.
-        for job in jobs:
-            job.publish(target, "follow-up")
-
-    with topic.start_batch(handle, by_key=True):
-        until(lambda: len(states) == len(ids))
-    assert states == ["completed"] * len(ids)
-
-
 @pytest.mark.usefixtures("endless_wait")
 def test_a_blocked_ack_does_not_hold_up_the_next_job(cluster: Cluster, client: rrmq.Client) -> None:
     topic = client.topic(cluster.create_topic(maxFailures=1, maxCrashes=1))

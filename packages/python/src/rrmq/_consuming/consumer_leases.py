@@ -21,7 +21,7 @@ from .._handlers.settlements import (
 )
 from .._messages.codec import TopicCodec, encode, with_field
 from .._messages.cost import Cost, to_cost
-from .._messages.delivery import NO_RUN, Delivery, OutcomeState
+from .._messages.delivery import Delivery, OutcomeState
 from .._platform.loop import submit
 from .._platform.service_stop import service_stop
 from .._transport.transport import SILENCE_SECONDS, Transport, topic_path
@@ -50,11 +50,6 @@ class LeaseParts(Controls, Protocol):
     buffer: PrefetchBuffer
     hooks: CompletionHooks
     ticker: Ticker
-
-
-def _has_finished(delivery: Delivery) -> bool:
-    """Returns whether a job's outcome is on its way, or only waits for the earlier ones of its batch."""
-    return delivery.outcome == "sent" or (delivery.outcome == "held" and delivery.run is NO_RUN)
 
 
 class ConsumerLeases:
@@ -103,14 +98,13 @@ class ConsumerLeases:
     async def announce(self, deliveries: Sequence[Delivery], *, has_waited: bool) -> None:
         """Reports that jobs start, and waits for the outcomes of the previously announced jobs.
 
-        Those outcomes have their own request, and a crash would turn a finished job into a dead letter.
+        Those outcomes have their own request, and a crash would turn a finished job into a dead letter. The
+        outcomes that an ordered batch still holds are not awaited, because each can take a round trip.
         """
-        finished = [each for each in self.extender.announced if _has_finished(each)]
+        finished = [each for each in self.extender.announced if each.outcome == "sent"]
 
         def is_settled() -> bool:
-            unconfirmed = [each for each in finished if each in self.held]
-            # One delayed outcome also holds up the later ones of an ordered batch.
-            return not unconfirmed or any(each.is_outcome_delayed for each in unconfirmed)
+            return all(each.is_outcome_delayed or each not in self.held for each in finished)
 
         if finished:
             self.settler.wake.set()
