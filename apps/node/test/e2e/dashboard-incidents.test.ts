@@ -180,9 +180,11 @@ withBrowser('Incidents among 100,000 jobs in a browser', () => {
   });
 
   it('redrives everything that failed since a time, after a preview by topic', async () => {
-    const since = new Date().toISOString();
     await visit('workers');
-    await fail('mails', 30, 'SMTP 421');
+    // The cluster's clock can lag behind this one, so the time comes from the cluster.
+    const [first] = (await fill('mails', 30))['messages'] as { publishedAt: string }[];
+    const since = first?.publishedAt ?? '';
+    await settle('mails', 'reject', { reason: 'SMTP 421' }, 30);
     await fail('documents', 20, 'Timeout');
     await fail('index', 5, 'Timeout');
     await post('index', 'pause', { publishing: true });

@@ -69,6 +69,8 @@ withBrowser('Shared rates in a browser', () => {
       const saved = await send('GET', `topics/${topic}`);
       expect(saved['settings']).toEqual({ ...(settings as object), leaseMs: 5000 });
     }
+    // The dialog refuses to save if the page has not yet loaded the previous change.
+    await tab.page.reload();
     await tab.press('Settings');
     await tab.press('Add rate');
     await tab.enter({ 'Rate 3': '50 images/d', 'Default cost 3': '0' }, 'Topic limits');
