@@ -63,6 +63,7 @@ class ConsumerLeases:
         self.settler = Settler(
             parts.transport, topic, self._forget, parts.hooks.add, parts.slots.prefetch_size.note_round_trip
         )
+        self.settler.on_blocked = parts.ticker.changed.set
         parts.ticker.listeners.append(self.settler.wake)
         self.held = self.extender.held
         self.suspending = self.extender.suspending

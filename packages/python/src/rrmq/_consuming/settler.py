@@ -64,6 +64,8 @@ class Settler:
         self.releasing: set[Delivery] = set()
         # Returns the headers that report the slots that have become free.
         self.report_slots: Callable[[], dict[str, str]] = dict
+        # Wakes the starts that wait for an ack, once that ack is blocked.
+        self.on_blocked: Callable[[], None] = lambda: None
         self._transport = transport
         self._topic = topic
         self._on_settled = on_settled
@@ -257,5 +259,6 @@ class Settler:
         else:
             # The job keeps its lease, because running the handler again would repeat its side effects.
             delivery.is_outcome_delayed = True
+            self.on_blocked()
             settlement.pause = min(settlement.pause * 2 or 0.05, 2)
             self._blocked[settlement] = monotonic() + settlement.pause
