@@ -101,11 +101,15 @@ function planStateCut(
   };
 }
 
-/** Returns whether a write puts a log frame of at least two sectors into unused space. */
+/**
+ * Returns whether a write puts a log frame of at least two sectors into unused space, where the cut
+ * leaves a trace of it. The disk keeps only even sectors, and a new page can be beyond the file's end.
+ */
 function appendsLongFrame({ data, overwritten }: CachedWrite): boolean {
   for (let at = 0; at < data.length; at += SECTOR_BYTES) {
     const isNewFrame = data.toString('latin1', at, at + 4) === 'RRF1' && overwritten[at] === 0;
-    if (isNewFrame) return data.readUInt32LE(at + 20) > SECTOR_BYTES;
+    const keepsHeader = at % (2 * SECTOR_BYTES) === 0 && at % PAGE_BYTES !== 0;
+    if (isNewFrame) return keepsHeader && data.readUInt32LE(at + 20) > SECTOR_BYTES;
   }
   return false;
 }
