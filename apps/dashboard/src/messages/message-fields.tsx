@@ -1,10 +1,19 @@
 // Form fields for a message's body and attributes, and functions that encode their values as a JSON request.
-import type { PeekedBody } from '@rrmq/contract/internal';
+import type { OptionIn, PeekedBody } from '@rrmq/contract/internal';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { Choice, DurationField } from '../components/fields.tsx';
-import { Field, editedTextOf, exactTextOf, parseJson, textOf } from '../components/forms.tsx';
+import { Choice, DurationField, durationOf } from '../components/fields.tsx';
+import {
+  Field,
+  editedTextOf,
+  exactTextOf,
+  numberOf,
+  parseJson,
+  textOf,
+} from '../components/forms.tsx';
 import { type Content, base64Of, bytesOf, textIn } from './content.ts';
+import { costOf } from './cost-field.tsx';
+import { overridesOf } from './retry-fields.tsx';
 
 const JSON_TYPE = 'application/json';
 
@@ -115,6 +124,21 @@ export function TimingFields({ delayMs, ttlMs }: Record<'delayMs' | 'ttlMs', num
 
 export const attributesOf = (form: FormData): unknown =>
   parseJson('The attributes are', textOf(form, 'attributes') || '{}');
+
+/** Reads the options that jobs and schedules share. An option without a field is copied from `original`. */
+export const readOptions = (
+  form: FormData,
+  original: Pick<PeekedBody, 'key' | 'typedAttributes'> | undefined,
+): Record<OptionIn<'schedule'>, unknown> => ({
+  attributes: attributesOf(form),
+  typedAttributes: original?.typedAttributes,
+  key: editedTextOf(form, 'key', original?.key) || undefined,
+  priority: numberOf(form, 'priority'),
+  delayMs: durationOf(form, 'delayMs'),
+  ttlMs: durationOf(form, 'ttlMs'),
+  cost: costOf(form),
+  ...overridesOf(form),
+});
 
 const withLineFeeds = (text: string): string => text.replaceAll(/\r\n?/g, '\n');
 

@@ -2,29 +2,22 @@ import type { TopicBody } from '@rrmq/contract/internal';
 import { useState } from 'preact/hooks';
 import { call, topicPath } from '../api.ts';
 import { useDryRun } from '../components/cascade.tsx';
-import { NumberField, durationOf } from '../components/fields.tsx';
-import {
-  Dialog,
-  type DialogProps,
-  Field,
-  editedTextOf,
-  numberOf,
-  textOf,
-} from '../components/forms.tsx';
+import { NumberField } from '../components/fields.tsx';
+import { Dialog, type DialogProps, Field, textOf } from '../components/forms.tsx';
 import { countIn } from '../topics/counts.ts';
 import { findDiscards } from '../topics/discards.ts';
 import type { Message } from './content.ts';
-import { CostField, costOf } from './cost-field.tsx';
+import { CostField } from './cost-field.tsx';
 import { DedupFields, readDedupFields } from './dedup-fields.tsx';
 import {
   MessageFields,
   TimingFields,
-  attributesOf,
   encodeContent,
   encodeMessage,
+  readOptions,
 } from './message-fields.tsx';
 import { OriginalFields, useReplacement } from './republishing.tsx';
-import { RetryFields, overridesOf } from './retry-fields.tsx';
+import { RetryFields } from './retry-fields.tsx';
 
 interface Props extends DialogProps {
   readonly topic: string;
@@ -50,14 +43,7 @@ export function PublishDialog({ topic, onClose, ...props }: Props) {
   const [{ delayMs, ttlMs }] = useState(() => remainingTimes(original));
   const submit = async (form: FormData) => {
     const body = encodeMessage(await encodeContent(form, original), {
-      attributes: attributesOf(form),
-      typedAttributes: original?.typedAttributes,
-      key: editedTextOf(form, 'key', original?.key) || undefined,
-      priority: numberOf(form, 'priority'),
-      delayMs: durationOf(form, 'delayMs'),
-      ttlMs: durationOf(form, 'ttlMs'),
-      cost: costOf(form),
-      ...overridesOf(form),
+      ...readOptions(form, original),
       ...readDedupFields(form),
     });
     await replacement.check();

@@ -69,7 +69,7 @@ export function RetryFields({ original = {} }: { original: Overrides | undefined
 }
 
 /** Reads `RetryFields`. Empty fields are `undefined`, so that the topic's settings apply. */
-export function overridesOf(form: FormData): object {
+export function overridesOf(form: FormData): Record<keyof Overrides, unknown> {
   checkBackoff(form);
   const backoff = {
     initialMs: durationOf(form, 'backoff.initialMs'),

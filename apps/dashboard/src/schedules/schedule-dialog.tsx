@@ -9,24 +9,17 @@ import {
   durationOf,
   timeOf,
 } from '../components/fields.tsx';
-import {
-  Dialog,
-  type DialogProps,
-  Field,
-  editedTextOf,
-  numberOf,
-  textOf,
-} from '../components/forms.tsx';
+import { Dialog, type DialogProps, Field, editedTextOf, textOf } from '../components/forms.tsx';
 import { ManagedNotice, messageOf } from '../components/notices.tsx';
-import { CostField, costOf } from '../messages/cost-field.tsx';
+import { CostField } from '../messages/cost-field.tsx';
 import {
   MessageFields,
   TimingFields,
-  attributesOf,
   encodeContent,
   encodeMessage,
+  readOptions,
 } from '../messages/message-fields.tsx';
-import { RetryFields, overridesOf } from '../messages/retry-fields.tsx';
+import { RetryFields } from '../messages/retry-fields.tsx';
 import { pause } from '../polling.ts';
 import { prepareGo, scheduleHref } from '../route.ts';
 import { useAsyncEffect } from '../store.ts';
@@ -110,16 +103,7 @@ function ScheduledMessageFields({ message }: { message: Schedule['message'] | un
 }
 
 async function encodeScheduled(form: FormData, original?: Schedule['message']): Promise<string> {
-  return encodeMessage(await encodeContent(form, original), {
-    attributes: attributesOf(form),
-    typedAttributes: original?.typedAttributes,
-    key: editedTextOf(form, 'key', original?.key) || undefined,
-    priority: numberOf(form, 'priority'),
-    delayMs: durationOf(form, 'delayMs'),
-    ttlMs: durationOf(form, 'ttlMs'),
-    cost: costOf(form),
-    ...overridesOf(form),
-  });
+  return encodeMessage(await encodeContent(form, original), readOptions(form, original));
 }
 
 interface Start {
