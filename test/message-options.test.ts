@@ -1,7 +1,7 @@
 // Takes every message option along every path that carries a job. Many of these paths list the
 // options by hand, so an option that one of them lacks would still compile. A path must show an
 // option unless the option's row gives a reason. docs/internals/recipes.md lists the files to change.
-import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type MessageFields, RrmqError } from '../packages/client/src/index.ts';
 import {
   MESSAGE_OPTIONS,
@@ -169,8 +169,6 @@ beforeAll(async () => {
   programs = await startPrograms();
 });
 
-afterEach(() => expect(programs.errors.splice(0)).toEqual([]));
-
 afterAll(() => programs.stop());
 
 function listExpected(kind: PathKind): Job {
@@ -236,6 +234,7 @@ describe('message options', () => {
 
   it.each(paths)('follow their rows on a path of the kind "%s": %s', async (kind, _title, path) => {
     expect(await followAll(path, groupRows(kind))).toEqual(listExpected(kind));
+    expect(programs.errors.splice(0)).toEqual([]);
   });
 
   // The SDK, the server and the queue have fast paths that only jobs with few options take.
@@ -245,5 +244,6 @@ describe('message options', () => {
   ] as const)('follow their rows in a %s when each is on a job of its own', async (kind, path) => {
     const groups = rows.map((row) => [row]);
     expect(await followAll(path, groups)).toEqual(listExpected(kind));
+    expect(programs.errors.splice(0)).toEqual([]);
   });
 });

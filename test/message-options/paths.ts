@@ -16,7 +16,7 @@ import {
 import type { Programs } from './programs.ts';
 
 /** One run of a path, with two empty topics of its own. */
-export interface Trip extends Programs {
+interface Trip extends Programs {
   readonly options: MessageFields;
   readonly source: Topic;
   readonly target: Topic;
@@ -155,17 +155,17 @@ export const PATHS = {
     async 'job.call()'({ source, target, options }) {
       await source.publish(body);
       let failure: unknown;
-      await using _consumer = source.consume(async (job) => {
+      const consumer = source.consume(async (job) => {
         try {
           await job.call('child', target.name, body, options);
         } catch (error) {
           failure = error;
         }
       });
-      return await until('the job has called its child', () => {
+      return until('the job has called its child', () => {
         if (failure !== undefined) throw failure;
         return findFirst(target);
-      });
+      }).finally(() => consumer.stop());
     },
   },
   step: {
