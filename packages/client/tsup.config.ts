@@ -6,7 +6,6 @@ import { existsSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
-import { type TerserCompressOptions, minify } from '@swc/core';
 import { defineConfig, type Options } from 'tsup';
 import {
   type Plugin,
@@ -15,7 +14,6 @@ import {
   latePackage,
   sourceFiles,
 } from '../../scripts/packing/esbuild-plugins.ts';
-import { findInternalMembers } from '../../scripts/packing/internal-members.ts';
 import { licenseNotices } from '../../scripts/packing/license-notices.ts';
 
 /** Uses `x.web.ts` wherever the source imports an `x.ts` that has such a counterpart. */
@@ -50,22 +48,6 @@ const realTimers: Plugin = {
 /** Only got's cache uses this package, which throws on load if an application compiles it for a target before ES2018. */
 const lateGetStream = latePackage('get-stream', ['getStreamAsBuffer']);
 
-/** Shrinks the web build, because SWC inlines constants that esbuild keeps and drops the code that they disable. */
-const compression = (
-  compress: TerserCompressOptions = {},
-): NonNullable<Options['plugins']>[number] => ({
-  name: 'compression',
-  renderChunk: (code) =>
-    minify(code, {
-      module: true,
-      ecma: 2022,
-      compress: { passes: 3, keep_fargs: false, ...compress },
-      // publint overlooks a minified `export` and would mistake the file for CommonJS.
-      format: { preamble: 'export {};' },
-      sourceMap: true,
-    }),
-});
-
 /** Writes the types for `require`. They refer to the ES module's types, and redeclare each exported value. */
 async function writeCommonJsTypes(entry: string): Promise<void> {
   const names = Object.keys(createRequire(import.meta.url)(resolve(`dist/${entry}.cjs`)) as object);
@@ -77,9 +59,6 @@ async function writeCommonJsTypes(entry: string): Promise<void> {
   const text = [`import type * as sdk ${from}`, `export type * ${from}`, ...lines, ''].join('\n');
   await writeFile(`dist/${entry}.d.cts`, text);
 }
-
-/** The HTTP API and the embedded queue of a test both name members of the SDK's objects. */
-const PEER_FOLDERS = ['../contract/src', '../../apps/node/src/embedded'];
 
 const common = {
   dts: false,
@@ -123,13 +102,7 @@ export default defineConfig([
     target: 'es2022',
     noExternal: [/./],
     minify: true,
-    // Functions compress better next to each other, so the second pass moves them to the top.
-    plugins: [compression(), compression({ hoist_funs: true })],
     sourcemap: true,
     esbuildPlugins: [webFiles, computedFiles, licenseNotices],
-    esbuildOptions(options) {
-      common.esbuildOptions(options);
-      options.mangleProps = findInternalMembers('src', PEER_FOLDERS);
-    },
   },
 ]);

@@ -132,8 +132,8 @@ describe('the web build', () => {
     ['edge-light', { platform: 'neutral', conditions: ['edge-light'] }],
   ] satisfies [string, BuildOptions][])('under the condition %s', (_, options) => {
     it.each([
-      ['* as sdk', 112],
-      ['{ connectProducer as sdk }', 53],
+      ['* as sdk', 140],
+      ['{ connectProducer as sdk }', 56],
     ])('adds %s in at most %d KiB compressed, and imports nothing', async (names, kibMax) => {
       const page = `import ${names} from '@rrmq/client'; globalThis.sdk = sdk;`;
       const source = await bundle(page, { ...options, format: 'esm', minify: true });
