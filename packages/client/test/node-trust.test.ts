@@ -40,7 +40,7 @@ it.each([
   const verified = trust.verify('http://learned', (url) => {
     asked.push(url);
     const body = { ...viewOf([url], 1, 1), ...(own !== undefined && { foundingId: own }) };
-    return Promise.resolve({ kind: 'success', value: { status: 200, url, body } });
+    return Promise.resolve({ kind: 'success', value: { status: 200, text: '', url, body } });
   });
   expect(
     await verified.then(
@@ -57,7 +57,7 @@ it('follows a gateway that removes the header to another cluster', async () => {
   trust.observe(createProbeReply('http://learned', 'after'), true);
   await trust.verify('http://learned', (url) => {
     const body = { ...viewOf([url], 1, 1), foundingId: 'after' };
-    return Promise.resolve({ kind: 'success', value: { status: 200, url, body } });
+    return Promise.resolve({ kind: 'success', value: { status: 200, text: '', url, body } });
   });
   expect(trust.has('http://learned')).toBe(true);
 });
@@ -212,7 +212,7 @@ describe('the wait for a founding', () => {
   const url = 'http://given';
   const view = viewOf([url], 1, 1);
   const succeed = (body: typeof view) =>
-    ({ kind: 'success', value: { status: 200, url, body } }) as const;
+    ({ kind: 'success', value: { status: 200, text: '', url, body } }) as const;
   const fail = (details: object) => failed(new RrmqError('It failed.', { ...REFUSAL, ...details }));
   const lost = failed(
     new RrmqError('It failed.', { code: 'unreachable', outcome: 'none', retryable: true }),

@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { describe, expect, it, jest } from '@jest/globals';
 import { type ConnectOptions, type RrmqClient, connect } from '@rrmq/client';
 import { type V1EndpointName, v1Endpoints } from '@rrmq/contract';
-import { NOT_ON_WEB, routes, webRoutes } from '../src/common/api-summary.computed.ts';
+import { routes, webRoutes } from '../src/common/api-summary.computed.ts';
 import { performance } from '../src/platform/timers.ts';
 import { errorOf } from './support/fixture.ts';
 import { type Seen, V1Node, json, problem } from './support/v1-node.ts';
@@ -187,9 +187,8 @@ describe('A write whose response was lost in a long outage', () => {
     const writes = others.filter((name) => routes[name].method !== 'GET');
     expect(writes.toSorted()).toEqual(OTHER_SAFE.toSorted());
     expect(others.filter((name) => routes[name].repeatRule !== undefined)).toEqual([]);
-    const webNames = names.filter((name) => !NOT_ON_WEB.includes(name));
-    const webRules = webNames.map((name) => webRoutes[name].repeatRule);
-    expect(webRules).toEqual(webNames.map((name) => routes[name].repeatRule));
+    const webRules = names.map((name) => webRoutes[name].repeatRule);
+    expect(webRules).toEqual(names.map((name) => routes[name].repeatRule));
   });
 });
 

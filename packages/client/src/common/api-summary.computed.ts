@@ -164,28 +164,8 @@ export type RootCall = keyof typeof rootEndpoints;
 export const rootRoutes: Routes<RootCall, Shape> = summarize(rootEndpoints, toShape);
 export const problemShape: Shape = toShape(problemSchema);
 
-/** The endpoints that the web build never calls. A test checks that the build does not name them. */
-export const NOT_ON_WEB: readonly string[] = [
-  'cancelBatch',
-  'clusterEvents',
-  'exportAllTopics',
-  'exportMessages',
-  'getCaller',
-  'getNode',
-  'getOpenApi',
-  'publishFlowBatch',
-  'restoreBackup',
-  'resumeRestored',
-  'saveBackup',
-  'streamMessages',
-] satisfies V1EndpointName[];
-
-// The web build has room only for the names of the required fields and of the error codes.
-export const webRoutes = Object.fromEntries(
-  Object.entries(summarize(v1Endpoints, listRequired)).filter(
-    ([name]) => !NOT_ON_WEB.includes(name),
-  ),
-) as Routes<V1EndpointName, string[]>;
+// The web build checks only the required fields of a response, and the error codes.
+export const webRoutes: Routes<V1EndpointName, string[]> = summarize(v1Endpoints, listRequired);
 export const webRootRoutes: Routes<RootCall, string[]> = summarize(rootEndpoints, listRequired);
 export const problemFields: readonly string[] = listRequired(problemSchema);
 export const problemCodes: readonly string[] = Object.keys(problems);

@@ -68,9 +68,6 @@ export const HAS_LEASE_THREAD: boolean = true;
 /** Whether a job that may have crashed its worker runs alone. See `Isolation`. */
 export const HAS_ISOLATION: boolean = true;
 
-/** Whether the build has room for optimizations that change no result. */
-export const HAS_FAST_PATHS: boolean = true;
-
 /** Whether a consumer can follow the clock and the resume tests of an embedded queue, which needs Node.js. */
 export const HAS_EMBEDDED_QUEUE: boolean = true;
 

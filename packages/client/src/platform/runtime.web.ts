@@ -27,8 +27,6 @@ export const HAS_LEASE_THREAD: boolean = false;
 
 export const HAS_ISOLATION: boolean = false;
 
-export const HAS_FAST_PATHS: boolean = false;
-
 export const HAS_EMBEDDED_QUEUE: boolean = false;
 
 /** Browsers open at most six HTTP/1.1 connections to a host, and other calls need some of them. */

@@ -40,15 +40,13 @@ interface PendingFlow {
   readonly reject: (error: unknown) => void;
 }
 
-/** The batcher of each client. The map is created on demand, because an unused one defeats tree shaking in the web build. */
-let batchers: WeakMap<ApiCaller, FlowBatcher> | undefined;
+const batchers = new WeakMap<ApiCaller, FlowBatcher>();
 
 /**
  * Resolves to `undefined` if the flow has not been published and the caller must send a request of its own. That
  * request retries or reports whatever has kept the flow out of its batch.
  */
 export function publishInBatch(api: ApiCaller, call: FlowCall): Promise<FlowPublished | undefined> {
-  batchers ??= new WeakMap();
   const batcher = batchers.get(api) ?? new FlowBatcher(api);
   batchers.set(api, batcher);
   return batcher.add(call);

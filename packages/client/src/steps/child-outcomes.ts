@@ -2,12 +2,10 @@
 import { Reject } from '../handlers/handler-errors.ts';
 import type { JobParts } from '../handlers/job.ts';
 import { restoreTypes, validateRestored } from '../messages/result-types.ts';
-import { HAS_FAST_PATHS } from '../platform/runtime.ts';
 import { listCachedChildren } from './child-pages.ts';
 import type { FanOutOperation } from './operations.ts';
 import { type StepError, recordChildError, restoreChildError } from './step-errors.ts';
 import type { RecordedStep } from './step-journal.ts';
-import { listChildren } from './step-requests.ts';
 
 export interface ChildOutcomes {
   /** The `order` of the step when the outcomes were read. A redrive of a child changes it. */
@@ -40,9 +38,7 @@ export async function readOutcomes(
     droppedReason: undefined,
   };
   const { all, failures } = outcomes;
-  for await (const page of HAS_FAST_PATHS
-    ? listCachedChildren(parts, id, step)
-    : listChildren(parts, id, step.name)) {
+  for await (const page of listCachedChildren(parts, id, step)) {
     for (const listed of page) {
       const {
         index,

@@ -64,11 +64,10 @@ export class ChildPages {
   }
 }
 
-let caches: WeakMap<JobParts, ChildPages> | undefined;
+const caches = new WeakMap<JobParts, ChildPages>();
 
 /** Returns the cache of a consumer. It has its own limit, so that results never evict a journal. */
 export function getChildPages(parts: JobParts): ChildPages {
-  caches ??= new WeakMap();
   const cache = caches.get(parts) ?? new ChildPages();
   caches.set(parts, cache);
   return cache;
@@ -76,7 +75,7 @@ export function getChildPages(parts: JobParts): ChildPages {
 
 type ChildPage = V1ReplyOf<'listChildren'>;
 
-/** Works like `listChildren`, but fetches only the pages that the consumer has not kept. */
+/** Yields the children of `job.callMany` in pages, and fetches only the pages that are not kept. */
 export async function* listCachedChildren(
   parts: JobParts,
   id: string,
@@ -93,7 +92,7 @@ export async function* listCachedChildren(
     const isFinal = body.children.every(({ state }) =>
       ['completed', 'dead', 'removed'].includes(state),
     );
-    if (isFinal && text !== undefined) cache.keep(id, step, cursor, text);
+    if (isFinal) cache.keep(id, step, cursor, text);
     return body;
   };
   for (let cursor: string | null | undefined; cursor !== null;) {

@@ -1,6 +1,5 @@
-// Decides which fan-outs send their children with their step. The web build omits this file.
+// Decides which fan-outs send their children with their step.
 import type { ChildList } from './child-list.ts';
-import type { StepCall } from './step-call.ts';
 import type { ChildPage, StepUpdate } from './step-journal.ts';
 
 /** The largest fan-out that goes with its step. A request of its own adds little to the cost of a larger one. */
@@ -21,19 +20,4 @@ export function encodeSmallFanOut(
   // A proxy that accepts the updates alone could refuse the sum, and a step would then lose its result.
   const chars = updates.reduce((sum, { members }) => sum + members.length, json.length);
   return chars > SMALL_BYTES_MAX ? undefined : { json, count: total };
-}
-
-/** The call behind each promise of `job.callMany`. */
-let fanOuts: WeakMap<Promise<unknown>, StepCall> | undefined;
-
-export function noteFanOut(promise: Promise<unknown>, call: StepCall): void {
-  (fanOuts ??= new WeakMap()).set(promise, call);
-}
-
-/** Keeps the fan-outs among the branches of a race from sending their children with their step. */
-export function markClosable(branches: Iterable<Promise<unknown>>): void {
-  for (const branch of branches) {
-    const call = fanOuts?.get(branch);
-    if (call !== undefined) call.isClosable = true;
-  }
 }

@@ -2,7 +2,7 @@
 import type { StepChangesBody } from '@rrmq/contract/internal';
 import type { JobParts } from '../handlers/job.ts';
 import { delay } from '../platform/delay.ts';
-import { HAS_FAST_PATHS, LONG_POLLS_MAX } from '../platform/runtime.ts';
+import { LONG_POLLS_MAX } from '../platform/runtime.ts';
 import { type ApiCaller, POLL_MS_MAX } from '../transport/api-caller.ts';
 import { JobBatcher } from '../transport/job-batcher.ts';
 import { sendStepRequest } from './step-requests.ts';
@@ -37,8 +37,7 @@ class ChangePoller {
 
   async #send(topic: string, items: readonly string[]): Promise<(Polled | undefined)[]> {
     const waitMs = this.#longPolls < POLLS_MAX ? POLL_MS_MAX : 0;
-    let text = `{"jobs":[${items.join(',')}],"waitMs":${waitMs}}`;
-    if (HAS_FAST_PATHS) text = `${text.slice(0, -1)},"withChildren":true}`;
+    const text = `{"jobs":[${items.join(',')}],"waitMs":${waitMs},"withChildren":true}`;
     this.#longPolls += Math.sign(waitMs);
     try {
       const request = { name: 'getStepChanges', topic, text } as const;

@@ -12,7 +12,7 @@ import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
 import { ValueParser } from '../common/exact-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
-import { HAS_EMBEDDED_QUEUE, HAS_FAST_PATHS, HAS_SOCKETS } from '../platform/runtime.ts';
+import { HAS_EMBEDDED_QUEUE, HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallScope } from './call-scope.ts';
@@ -150,8 +150,8 @@ export class ApiCaller {
   /** URLs of the nodes that have advertised support for the binary format (`BYTES_CODING`). */
   readonly #bytesNodes = new Set<string>();
   readonly lanes = new ReceiveLanes();
-  /** Set while calls wait to share a request. It is only declared, so that the web build omits it. */
-  declare heldBack: Set<() => void> | undefined;
+  /** Set while calls wait to share a request. */
+  heldBack: Set<() => void> | undefined;
   /** Number of requests in `call` that are not long polls. */
   #calls = 0;
   /**
@@ -220,7 +220,7 @@ export class ApiCaller {
     scope: CallScope,
     guard: RepeatGuard | undefined = createGuard(request),
   ): Promise<V1Success<Name>> {
-    const { name, params = {} } = request;
+    const { name, params = {}, shouldRetry, earlierError } = request;
     fillPath(routes[name].path, params);
     // Use a separate timeout, because fast responses to other requests do not predict how long this request will take.
     const ownTimeout = new AdaptiveTimeout(this.#settings.answerTimeoutMs);
@@ -231,14 +231,9 @@ export class ApiCaller {
       ownTimeout.record(performance.now() - sentMs - (request.waitMs ?? 0));
       return tried;
     };
-    const operation = { name, attempt, needsLeader: !routes[name].isLocal };
-    const called = this.#run(
-      HAS_FAST_PATHS
-        ? { ...operation, shouldRetry: request.shouldRetry, earlierError: request.earlierError }
-        : operation,
-      scope,
-      guard,
-    );
+    const needsLeader = !routes[name].isLocal;
+    const operation = { name, attempt, needsLeader, shouldRetry, earlierError };
+    const called = this.#run(operation, scope, guard);
     if (request.waitMs !== undefined) return called;
     if (!HAS_EMBEDDED_QUEUE) return called;
     this.#calls++;
@@ -424,7 +419,7 @@ export class ApiCaller {
     scope: CallScope,
     guard: RepeatGuard | undefined,
   ): Promise<Value> {
-    if (HAS_FAST_PATHS) sendHeldBack(this);
+    sendHeldBack(this);
     if (guard === undefined) return this.#caller.run(operation, scope);
     const guarded: Operation<Value> = {
       ...operation,

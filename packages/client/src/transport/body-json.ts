@@ -1,6 +1,6 @@
 import { asSentence, hasCode, RrmqError } from '../common/error.ts';
 import { stringifyWith } from '../common/exact-json.ts';
-import { HAS_FAST_PATHS, randomUUID } from '../platform/runtime.ts';
+import { randomUUID } from '../platform/runtime.ts';
 
 /**
  * Serializes values to JSON without silent data loss. `JSON.stringify` drops some values or writes them as `null` or
@@ -68,7 +68,10 @@ function hasPlainParts(value: object, allowsDates: boolean, depth: number): bool
   return !isEmpty || !isInstance;
 }
 
-/** This prefix is random and never leaves the process, so no string of the application can contain it. */
+/**
+ * This prefix is random and never leaves the process, so no string of the application can contain
+ * it. It is created on first use, because Cloudflare Workers forbid random values at module scope.
+ */
 let marker: string | undefined;
 let markedInteger: RegExp | undefined;
 
@@ -182,10 +185,8 @@ export function encodeOptions(options: unknown): string {
  */
 export function encodeJson(name: string, value: unknown, rules?: JsonRules): string {
   if (isPlain(value, rules?.convert === undefined)) return JSON.stringify(value);
-  if (HAS_FAST_PATHS) {
-    const json = encodeWithIntegers(value, rules?.convert === undefined);
-    if (json !== undefined) return json;
-  }
+  const withIntegers = encodeWithIntegers(value, rules?.convert === undefined);
+  if (withIntegers !== undefined) return withIntegers;
   // Only an error needs a path, and building one for each value would take most of the time.
   const places = new Map<unknown, [holder: object, key: string]>();
   const pathOf = (holder: object, key: string): string => {

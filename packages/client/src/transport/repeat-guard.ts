@@ -2,7 +2,7 @@
 import { headers } from '@rrmq/contract';
 import { REPEAT_AGE_MS_MAX, type RepeatRule } from '@rrmq/contract/internal';
 import { RrmqError, amended, asSentence } from '../common/error.ts';
-import { HAS_FAST_PATHS, randomUUID } from '../platform/runtime.ts';
+import { randomUUID } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { type AttemptResult, failed } from './reply.ts';
 
@@ -33,8 +33,8 @@ export class RepeatGuard {
    * continue a request that has been sent as part of a batch.
    */
   constructor(rule: Exclude<RepeatRule, 'safe'>, subject: string, key?: string, first?: Instant) {
-    this.#key = rule === 'keyed' ? (HAS_FAST_PATHS && key) || randomUUID() : undefined;
-    if (HAS_FAST_PATHS) this.#first = first;
+    this.#key = rule === 'keyed' ? (key ?? randomUUID()) : undefined;
+    this.#first = first;
     this.#subject = subject;
   }
 

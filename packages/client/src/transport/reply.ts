@@ -12,7 +12,6 @@ import type { RootCall } from '../common/api-summary.computed.ts';
 import { asSentence, RrmqError } from '../common/error.ts';
 import type { Parse } from '../common/exact-json.ts';
 import { concatBytes, decodeUtf8 } from '../platform/bytes.ts';
-import { HAS_FAST_PATHS } from '../platform/runtime.ts';
 
 export interface ReplyBody {
   readonly body: string;
@@ -59,8 +58,8 @@ export function parseRootReply<Name extends RootCall>(
 export interface V1Success<Name extends V1EndpointName> {
   readonly status: number;
   readonly body: V1ReplyOf<Name>;
-  /** The JSON text of `body`. The web build omits it. */
-  readonly text?: string;
+  /** The JSON text of `body`. */
+  readonly text: string;
   /** URL of the responding node. */
   readonly url: string;
 }
@@ -76,12 +75,10 @@ export function parseV1Reply<Name extends V1EndpointName>(
   const body = parse(parseJson(reply.body, parseText));
   if (body === undefined) return failed(unexpected(reply, 'unknown'));
   const { status, url } = reply;
-  if (HAS_FAST_PATHS)
-    return {
-      kind: 'success',
-      value: { status, body: body as V1ReplyOf<Name>, url, text: reply.body },
-    };
-  return { kind: 'success', value: { status, body: body as V1ReplyOf<Name>, url } };
+  return {
+    kind: 'success',
+    value: { status, body: body as V1ReplyOf<Name>, url, text: reply.body },
+  };
 }
 
 /** Converts a `/v1` error response to a failure, including any leader hint. */

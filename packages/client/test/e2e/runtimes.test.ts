@@ -11,7 +11,6 @@ import { findBrowser, findProgram, startBrowser } from '@rrmq/test-support/brows
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { type BuildOptions, build, transformSync } from 'esbuild';
 import type { Browser } from 'playwright-core';
-import { NOT_ON_WEB } from '../../src/common/api-summary.computed.ts';
 
 const clients = fileURLToPath(new URL('clients/', import.meta.url));
 const packages = fileURLToPath(new URL('../../../', import.meta.url));
@@ -138,7 +137,6 @@ describe('the web build', () => {
       const page = `import ${names} from '@rrmq/client'; globalThis.sdk = sdk;`;
       const source = await bundle(page, { ...options, format: 'esm', minify: true });
       expect(gzipSync(source).length).toBeLessThanOrEqual(kibMax * 1024);
-      expect(NOT_ON_WEB.filter((name) => source.includes(name))).toEqual([]);
       expect(source).not.toMatch(/["']node:|\bprocess\.[a-z]/);
     });
   });
