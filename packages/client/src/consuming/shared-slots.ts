@@ -12,7 +12,6 @@
 import { invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { wholeNumber } from '../common/options.ts';
-import { HAS_EMBEDDED_QUEUE } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import type { ApiCaller } from '../transport/api-caller.ts';
 import { TopicWatcher, type Watch } from './topic-watcher.ts';
@@ -160,7 +159,6 @@ export class Share {
 
   /** Whether the consumer has jobs to request, but waits for the startup or for another one's turn. */
   get isHeldUp(): boolean {
-    if (!HAS_EMBEDDED_QUEUE) return false;
     const { shares, unheard } = this.#pool;
     if (this.#wanted > 0 && unheard.length > 0) return true;
     return this.#wantsSlot() && [...shares].some((share) => share !== this && share.#reserved > 0);

@@ -56,21 +56,6 @@ export function watchPromises(onSettled: (promise: Promise<unknown>) => void): (
   }) as () => void;
 }
 
-/**
- * Whether requests use sockets instead of `fetch`, which the binary format and held receives need.
- * The web build omits the code that this constant guards.
- */
-export const HAS_SOCKETS: boolean = true;
-
-/** Whether a thread extends the leases of a blocked event loop. The web build omits the code that this constant guards. */
-export const HAS_LEASE_THREAD: boolean = true;
-
-/** Whether a job that may have crashed its worker runs alone. See `Isolation`. */
-export const HAS_ISOLATION: boolean = true;
-
-/** Whether a consumer can follow the clock and the resume tests of an embedded queue, which needs Node.js. */
-export const HAS_EMBEDDED_QUEUE: boolean = true;
-
 /** Maximum number of concurrent requests that wait for a job. Each takes one of the node's connections. */
 export const LONG_POLLS_MAX: number = 128;
 

@@ -20,15 +20,6 @@ export function watchPromises(_onSettled: (promise: Promise<unknown>) => void): 
   return () => undefined;
 }
 
-/** `fetch` hides interim responses, and browsers forbid the header that asks for the binary format. */
-export const HAS_SOCKETS: boolean = false;
-
-export const HAS_LEASE_THREAD: boolean = false;
-
-export const HAS_ISOLATION: boolean = false;
-
-export const HAS_EMBEDDED_QUEUE: boolean = false;
-
 /** Browsers open at most six HTTP/1.1 connections to a host, and other calls need some of them. */
 export const LONG_POLLS_MAX: number = 3;
 

@@ -3,7 +3,6 @@ import { parseProblem } from '../common/api-schemas.ts';
 import { RrmqError, type RrmqErrorCode } from '../common/error.ts';
 import { encodeDetached, encodeInline } from '../messages/detached-bodies.ts';
 import { type PublishReceipt, decodePublished, encodePublish } from '../messages/message-codec.ts';
-import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { type ApiCaller, ACCEPT_BYTES } from '../transport/api-caller.ts';
 import { CallScope } from '../transport/call-scope.ts';
@@ -260,7 +259,7 @@ export class PublishBatch {
         earlierError: earlier instanceof RrmqError ? earlier : undefined,
         encode: (acceptsBytes) => {
           const messages = { text, detached };
-          const isDetached = HAS_SOCKETS && acceptsBytes && detached.length > 0;
+          const isDetached = acceptsBytes && detached.length > 0;
           return {
             text: isDetached ? encodeDetached(messages) : encodeInline(messages),
             waitMs: 0,

@@ -2,7 +2,7 @@
  * A resumed handler can receive several results before it reaches `job.race`, and a promise does
  * not say when it settled. This file records which of the job's results has ended each promise.
  */
-import { HAS_ASYNC_CONTEXT, watchPromises } from '../platform/runtime.ts';
+import { watchPromises } from '../platform/runtime.ts';
 import type { StepCall } from './step-call.ts';
 import type { RecordedStep } from './step-journal.ts';
 
@@ -30,7 +30,6 @@ export class BranchEndings {
 
   /** Attributes to a result the promises that settle in this turn, such as an async function's. */
   watch(call: StepCall, { order, closed }: RecordedStep): void {
-    if (!HAS_ASYNC_CONTEXT) return;
     this.endTurn();
     // A sequence of step functions has no branches, so it does not pay for watching.
     this.#hasOverlap ||= call.scope.openCount > 1;

@@ -12,7 +12,6 @@ import { hasCode, invalidTopicName, type RrmqError } from '../common/error.ts';
 import { ValueParser } from '../common/exact-json.ts';
 import type { CallOptions, Settings } from '../common/options.ts';
 import type { ServerAttributes } from '../common/tracing.ts';
-import { HAS_EMBEDDED_QUEUE, HAS_SOCKETS } from '../platform/runtime.ts';
 import { performance } from '../platform/timers.ts';
 import { encodeOptions } from './body-json.ts';
 import type { CallScope } from './call-scope.ts';
@@ -110,7 +109,7 @@ export interface DataRequest<Value> {
  * Request header that lets the node respond in the binary format (`BYTES_CODING`). When a publish request has this
  * header, the response also shows whether the node accepts requests in that format.
  */
-export const ACCEPT_BYTES = HAS_SOCKETS ? { [headers.acceptEncoding]: BYTES_CODING } : {};
+export const ACCEPT_BYTES = { [headers.acceptEncoding]: BYTES_CODING };
 
 /** Header that marks leases as prefetched. If a proxy removes it, nodes grant ordinary leases. */
 export const FETCH_AHEAD = { [headers.prefer]: 'fetch=ahead' };
@@ -179,10 +178,7 @@ export class ApiCaller {
 
   /** Whether a publish or another request is under way. Receives, settlements and long polls do not count. */
   get isSending(): boolean {
-    return (
-      HAS_EMBEDDED_QUEUE &&
-      (this.#calls > 0 || this.pending.hasPublishes || this.heldBack !== undefined)
-    );
+    return this.#calls > 0 || this.pending.hasPublishes || this.heldBack !== undefined;
   }
 
   /** Sends a request and returns the response body. Used by public methods that make a single request. */
@@ -235,7 +231,6 @@ export class ApiCaller {
     const operation = { name, attempt, needsLeader, shouldRetry, earlierError };
     const called = this.#run(operation, scope, guard);
     if (request.waitMs !== undefined) return called;
-    if (!HAS_EMBEDDED_QUEUE) return called;
     this.#calls++;
     return called.finally(() => this.#calls--);
   }
@@ -249,7 +244,7 @@ export class ApiCaller {
     const attempt: GuardedOperation<Value>['attempt'] = async (url, repeatHeaders) => {
       const { text, waitMs } = request.encode(this.#bytesNodes.has(url));
       let dueMs = performance.now() + waitMs;
-      const mayHold = HAS_SOCKETS && performance.now() >= this.#holdsResumeMs;
+      const mayHold = performance.now() >= this.#holdsResumeMs;
       const onInterim = mayHold ? request.onInterim : undefined;
       const hold: Hold | undefined = onInterim && {
         extraMs: Math.max(HOLD.intervalMs - waitMs, 0),
@@ -282,7 +277,7 @@ export class ApiCaller {
       this.#silenceMs = 0;
       if (lateMs >= 0) this.#responseTimeout.record(lateMs);
       const reply = asked.value;
-      if (HAS_SOCKETS && reply.status === 415 && typeof text !== 'string') {
+      if (reply.status === 415 && typeof text !== 'string') {
         // A proxy may refuse the content encoding of the binary format, so resend the request as JSON.
         this.#bytesNodes.delete(url);
         return attempt(url, repeatHeaders);
@@ -291,8 +286,7 @@ export class ApiCaller {
         request.onErrorReply?.(reply);
         return v1Failure(reply);
       }
-      if (HAS_SOCKETS && listsBytesCoding(reply.headers['accept-encoding']))
-        this.#bytesNodes.add(url);
+      if (listsBytesCoding(reply.headers['accept-encoding'])) this.#bytesNodes.add(url);
       lane?.confirm();
       const value = request.decode(reply);
       return value === undefined
@@ -309,7 +303,6 @@ export class ApiCaller {
 
   /** Returns to ordinary polls for a while, because a proxy that mishandles interim responses looks like a dead connection. */
   #pauseHolds(): void {
-    if (!HAS_SOCKETS) return;
     // Concurrent requests time out together.
     if (performance.now() < this.#holdsResumeMs) return;
     this.#holdsResumeMs = performance.now() + this.#holdPauseMs;
@@ -444,7 +437,7 @@ export class ApiCaller {
     if (name !== 'publishMessages') this.withWorker(fields);
     fields[headers.timeoutMs] = String(waitMs + Math.ceil(answerTimeoutMs * NODE_SHARE));
     fields['content-type'] = 'application/json';
-    if (HAS_SOCKETS && typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
+    if (typeof body !== 'string') fields[headers.contentEncoding] = BYTES_CODING;
     Object.assign(fields, repeatHeaders, request.headers);
     if (lane !== undefined) fields[headers.prefer] = lane.next(fields[headers.prefer]);
     return {

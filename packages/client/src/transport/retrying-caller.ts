@@ -4,7 +4,6 @@ import { amended, asSentence, RrmqError, plainCause } from '../common/error.ts';
 import { type Retry, type Settings, TIMER_MS_MAX } from '../common/options.ts';
 import { untraced } from '../common/tracing.ts';
 import { delay } from '../platform/delay.ts';
-import { HAS_SOCKETS } from '../platform/runtime.ts';
 import { type Timer, clearTimeout, performance, setTimeout } from '../platform/timers.ts';
 import type { CallScope } from './call-scope.ts';
 import { ClusterEpoch } from './cluster-epoch.ts';
@@ -214,7 +213,7 @@ export class RetryingCaller {
         stopChecking();
         request.onHeaders?.();
       };
-      const given = HAS_SOCKETS ? request.hold : undefined;
+      const given = request.hold;
       const hold: Hold | undefined = given && {
         extraMs: given.extraMs,
         onInterim: (fields) => {

@@ -6,7 +6,6 @@ import {
   plainCause,
   reasonOf,
 } from '../common/error.ts';
-import { HAS_SOCKETS } from '../platform/runtime.ts';
 
 /** Node.js error codes for a server certificate that fails verification. */
 const CERTIFICATE_CODES: ReadonlySet<string> = new Set([
@@ -54,13 +53,13 @@ export function handshakeFailure(cause: unknown, url: string): RrmqError | undef
  * connected before, a bad certificate is an outage that ends when the certificate is replaced.
  */
 export function allowCertificateRetry(error: RrmqError): RrmqError {
-  if (!HAS_SOCKETS || error.code !== 'untrusted-certificate') return error;
+  if (error.code !== 'untrusted-certificate') return error;
   return amended(error, error.reason, { retryable: true });
 }
 
 /** Returns whether an error is a TLS failure that requires a configuration change. */
 export function isHandshakeFailure(reason: unknown): reason is RrmqError {
-  if (!HAS_SOCKETS || !(reason instanceof RrmqError)) return false;
+  if (!(reason instanceof RrmqError)) return false;
   return reason.code === 'untrusted-certificate' || reason.code === 'wrong-scheme';
 }
 
@@ -70,7 +69,6 @@ export function isHandshakeFailure(reason: unknown): reason is RrmqError {
  * unchanged.
  */
 export function explainHangUp(error: RrmqError): RrmqError {
-  if (!HAS_SOCKETS) return error;
   const { code, url = '', cause } = error;
   const isHangUp = cause instanceof Error && cause.message === 'socket hang up';
   if (code !== 'connection-lost' || !isHangUp || !url.startsWith('http:')) return error;

@@ -33,7 +33,10 @@ const TEST_MS = 300;
 
 type TransportSettings = Pick<Settings, 'answerTimeoutMs' | 'token' | 'logins'>;
 
-/** Sends individual HTTP requests with `fetch`, without retries. There is no `upload`, because only restores need it. */
+/**
+ * Sends individual HTTP requests with `fetch`, without retries. There is no `upload`, because only
+ * restores need it. A request's `hold` is ignored, because `fetch` hides interim responses.
+ */
 export class Transport {
   readonly getsRedirects: boolean = false;
   readonly #settings: TransportSettings;

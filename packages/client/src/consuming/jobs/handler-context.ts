@@ -1,9 +1,4 @@
-import {
-  HAS_ISOLATION,
-  HAS_ASYNC_CONTEXT,
-  captureContext,
-  createAsyncContext,
-} from '../../platform/runtime.ts';
+import { captureContext, createAsyncContext } from '../../platform/runtime.ts';
 
 /** One invocation of a handler. */
 export interface HandlerCall {
@@ -24,7 +19,6 @@ let users = 0;
 
 /** Notes that the calling handler, if any, waits for a job in `topic`, or for jobs in any topic. See `Isolation`. */
 export function noteWait(topic?: string): void {
-  if (!HAS_ISOLATION) return;
   const call = context.getStore();
   if (call === undefined || call.awaited === 'any') return;
   call.awaited = topic === undefined ? 'any' : (call.awaited ?? new Set<string>()).add(topic);
@@ -90,14 +84,14 @@ export class HandlerContext {
   }
 
   end(): void {
-    if (!HAS_ASYNC_CONTEXT || !this.#isTracking) return;
+    if (!this.#isTracking) return;
     this.#isTracking = false;
     users--;
     if (users === 0) context.disable();
   }
 
   #startTracking(): void {
-    if (!HAS_ASYNC_CONTEXT || this.#isTracking) return;
+    if (this.#isTracking) return;
     this.#isTracking = true;
     users++;
   }

@@ -3,7 +3,6 @@ import { type RrmqError, amended } from '../../common/error.ts';
 import { settleError } from '../../handlers/settle-errors.ts';
 import type { Settlement } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
-import { HAS_EMBEDDED_QUEUE, HAS_LEASE_THREAD, HAS_ISOLATION } from '../../platform/runtime.ts';
 import {
   type Timer,
   clearInterval,
@@ -156,12 +155,11 @@ export class LeaseExtender {
   begin(record: JobRecord): void {
     record.tableIndex = this.#options.leaseTable.add(record.token, record.at);
     // A resumed job has a new lease.
-    if (HAS_ISOLATION && this.#spared.has(record)) void this.spare(record);
+    if (this.#spared.has(record)) void this.spare(record);
   }
 
   /** Marks a lease as prefetched for as long as it lasts, so that its expiry is not counted. Resolves after one attempt. */
   spare(record: JobRecord): Promise<void> {
-    if (!HAS_ISOLATION) return Promise.resolve();
     this.#spared.add(record);
     if (record.lease !== undefined) this.#options.leaseTable.spare(record.tableIndex ?? -1);
     return this.verify(record);
@@ -217,7 +215,6 @@ export class LeaseExtender {
 
   /** Extends every lease now, because the clock of an embedded queue is about to jump. */
   async renew(): Promise<void> {
-    if (!HAS_EMBEDDED_QUEUE) return;
     const { settler, prefetchSettler } = this.#options;
     const extend = (record: JobRecord): Promise<void> =>
       (isHandled(record) && !this.#spared.has(record) ? settler : prefetchSettler).settle({
@@ -233,7 +230,7 @@ export class LeaseExtender {
     const sinceMs = record.lease?.sinceMs;
     if (sinceMs === undefined || !this.#leave(record)) return;
     this.keep(record, newLease(sinceMs, endsMs));
-    if (!HAS_ISOLATION || !this.#spared.has(record)) return;
+    if (!this.#spared.has(record)) return;
     // That extension has marked the lease as started.
     const leaseMs = Math.max(Math.floor(endsMs - performance.now()), LEASE_MS_MIN);
     const item = { token: record.token, leaseMs };
@@ -244,14 +241,13 @@ export class LeaseExtender {
   drop(record: JobRecord): boolean {
     if (!this.#leave(record)) return false;
     const index = record.tableIndex;
-    if (HAS_LEASE_THREAD && index !== undefined && this.#options.leaseTable.remove(index))
-      this.#timedOut.add(record);
+    if (index !== undefined && this.#options.leaseTable.remove(index)) this.#timedOut.add(record);
     return true;
   }
 
   /** Returns whether the lease thread had stopped extending a dropped delivery's lease because of a job timeout. */
   hasTimedOut(record: JobRecord): boolean {
-    return HAS_LEASE_THREAD && this.#timedOut.has(record);
+    return this.#timedOut.has(record);
   }
 
   /** Stops extending leases. The signal of an unsettled delivery is still aborted when its lease expires. */
@@ -272,7 +268,7 @@ export class LeaseExtender {
 
   #check(): void {
     const { extendForMs, settler, leaseTable } = this.#options;
-    if (HAS_LEASE_THREAD) leaseTable.beat();
+    leaseTable.beat();
     const now = this.#now();
     this.#checkedMs = now;
     if (this.#isStopped && this.#leases.size === 0) clearInterval(this.#timer);
@@ -347,7 +343,7 @@ export class LeaseExtender {
     let extended: Lease | undefined;
     for (const record of records) {
       const item = { token: record.token, leaseMs: this.#leaseMs };
-      const isSpared = HAS_ISOLATION && this.#spared.has(record);
+      const isSpared = this.#spared.has(record);
       const waiter: SettleWaiter = {
         settled: (settlement) => {
           // The job has been suspended and resumed since, so this result concerns an earlier lease.
@@ -359,8 +355,7 @@ export class LeaseExtender {
             if (isInDoubt && !isHandled(record)) extended.confirmedMs = -Infinity;
             // The duration changed while this request was in flight, so the next periodic check could be too late.
             const isTooShort = item.leaseMs < this.#leaseMs;
-            if (isTooShort || (HAS_ISOLATION && isSpared !== this.#spared.has(record)))
-              this.extendNow([record]);
+            if (isTooShort || isSpared !== this.#spared.has(record)) this.extendNow([record]);
           }
           return done(record, settlement);
         },

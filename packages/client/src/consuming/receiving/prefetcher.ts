@@ -5,7 +5,6 @@
 import type { ReceivedMessage } from '../../messages/detached-bodies.ts';
 import { decodeReceived } from '../../messages/message-codec.ts';
 import { delay } from '../../platform/delay.ts';
-import { HAS_ISOLATION, HAS_EMBEDDED_QUEUE, HAS_SOCKETS } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import type { ReplyBody } from '../../transport/reply.ts';
 import type { Clock } from '../clock.ts';
@@ -121,7 +120,6 @@ export class Prefetcher<Body> {
 
   /** Whether a settlement is queued or in flight. */
   get isSettling(): boolean {
-    if (!HAS_ISOLATION && !HAS_EMBEDDED_QUEUE) return false;
     return (
       !this.leases.settler.isIdle ||
       [...this.#receives.keys()].some(({ settlements }) => settlements !== undefined)
@@ -230,6 +228,7 @@ export class Prefetcher<Body> {
     const { extender } = settler;
     this.#buffer.noteLeaderTime(Date.parse(first.leaseExpiresAt) - leaseMs, received.respondedMs);
     const bytesEach = Math.ceil(received.bytes / messages.length);
+    const nowMs = performance.now();
     const origin: Origin = {
       settler,
       maxFailures,
@@ -238,11 +237,10 @@ export class Prefetcher<Body> {
       retains,
       ordered,
       bytesEach,
+      arrivedMs: nowMs,
     };
     const recall = recallFrom(received.reply, received.settled.length, origin);
     const lease = extender.grant(messages.length, sentMs, recall, leaseMs);
-    const nowMs = performance.now();
-    if (HAS_SOCKETS) origin.arrivedMs = nowMs;
     // The response may have gone unread while a handler blocked the process, and a pause or a cancellation may have followed it.
     if (nowMs - sentMs > WAITING_MS_MAX + (this.#batching.extraAgeMs ?? 0))
       lease.confirmedMs = sentMs;

@@ -8,7 +8,6 @@ import {
   decodeSettled,
   encodeReceive,
 } from '../../messages/message-codec.ts';
-import { HAS_SOCKETS } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import { ACCEPT_BYTES, type ApiCaller, type DataRequest } from '../../transport/api-caller.ts';
 import type { CallScope } from '../../transport/call-scope.ts';
@@ -205,7 +204,7 @@ export class Receiver {
         respondedMs = performance.now();
       },
       onInterim:
-        HAS_SOCKETS && receive.mayHold && (waitMs > 0 || this.#getsInterims)
+        receive.mayHold && (waitMs > 0 || this.#getsInterims)
           ? (fields) => onInterim(scope, fields)
           : undefined,
       decode: (reply) => {

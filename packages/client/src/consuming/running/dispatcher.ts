@@ -4,7 +4,6 @@
  */
 import { RrmqError } from '../../common/error.ts';
 import { coalesce } from '../../platform/delay.ts';
-import { HAS_ISOLATION, HAS_EMBEDDED_QUEUE } from '../../platform/runtime.ts';
 import type { DurableOptions } from '../../steps/execution-host.ts';
 import type { ApiCaller } from '../../transport/api-caller.ts';
 import { EmbeddedClock, REAL_CLOCK } from '../clock.ts';
@@ -72,8 +71,7 @@ export class Dispatcher<Body> {
     const { work, jobTimeoutMs, isolation, urls, onError } = options;
     const { batch } = work;
     const isTimed = [jobTimeoutMs, batch, options.slots].some((each) => each !== undefined);
-    const embeddedClock =
-      HAS_EMBEDDED_QUEUE && isTimed && isEmbeddedQueue(urls) ? new EmbeddedClock() : undefined;
+    const embeddedClock = isTimed && isEmbeddedQueue(urls) ? new EmbeddedClock() : undefined;
     const clock = embeddedClock ?? REAL_CLOCK;
     const slots = new Slots(options.concurrency, () => this.dispatch());
     if (options.slots !== undefined)
@@ -98,7 +96,7 @@ export class Dispatcher<Body> {
       gate: slots.gate,
       batch: batch && {
         ...batch,
-        runsAlone: (record) => isLastRetry(record) || (HAS_ISOLATION && isolation.applies(record)),
+        runsAlone: (record) => isLastRetry(record) || isolation.applies(record),
       },
       createExecution:
         batch === undefined
@@ -207,7 +205,7 @@ export class Dispatcher<Body> {
   /** Unregisters a consumer that has stopped. */
   close(): void {
     const { isolation, member } = this.#runParts;
-    if (HAS_ISOLATION && member) isolation.members.delete(member);
+    isolation.leave(member);
     this.#slots.share?.leave();
     this.#leaveEmbeddedQueue?.();
   }
@@ -230,8 +228,7 @@ export class Dispatcher<Body> {
     return this.#active.all.findLast(({ records }) => records[0] === record);
   }
 
-  #joinIsolation(isolation: Isolation): IsolationMember | undefined {
-    if (!HAS_ISOLATION) return undefined;
+  #joinIsolation(isolation: Isolation): IsolationMember {
     const member: IsolationMember = {
       topic: this.#leases.parts.topic,
       listJobs: () =>
@@ -242,12 +239,11 @@ export class Dispatcher<Body> {
       isStopping: () => this.#lifecycle.state !== 'running',
       spare: (record) => this.#leases.extender.spare(record),
     };
-    isolation.members.add(member);
+    isolation.join(member);
     return member;
   }
 
-  #joinEmbeddedQueue(urls: readonly string[], clock: EmbeddedClock): (() => void) | undefined {
-    if (!HAS_EMBEDDED_QUEUE) return undefined;
+  #joinEmbeddedQueue(urls: readonly string[], clock: EmbeddedClock): () => void {
     const { parts, extender } = this.#leases;
     /** Counts the leases that only a job timeout or the end of a batch's wait can free. */
     const describeHung = (hangMs: number): NonNullable<Activity['hung']> => {

@@ -4,9 +4,8 @@
  */
 import type { ResumeTest } from '../../steps/execution-host.ts';
 
-// A top-level call of `Symbol.for` would stay in the web build, where it keeps bundlers from dropping unused code.
-const QUEUES = 'rrmq.embedded-queues.v1';
-const RESUME_TESTS = 'rrmq.resume-tests.v1';
+const QUEUES = Symbol.for('rrmq.embedded-queues.v1');
+const RESUME_TESTS = Symbol.for('rrmq.resume-tests.v1');
 
 export interface Activity {
   /** Whether a request is under way that must reach the queue before the clock moves. */
@@ -35,7 +34,7 @@ function findByUrl<Name extends keyof Entries>(
   urls: readonly string[],
 ): Entries[Name] | undefined {
   const shared = globalThis as Record<symbol, Map<string, Entries[Name]> | undefined>;
-  const queues = shared[Symbol.for(registry)];
+  const queues = shared[registry];
   return urls
     .map((url) => queues?.get(url.replace('//localhost:', '//127.0.0.1:')))
     .find((each) => each !== undefined);

@@ -14,7 +14,6 @@
 import { noteBigints } from '../../handlers/bigint-note.ts';
 import { Snooze, isExpected, isSnooze, settlementOf } from '../../handlers/handler-errors.ts';
 import { findReturnedError } from '../../handlers/returned-values.ts';
-import { HAS_ISOLATION, HAS_LEASE_THREAD } from '../../platform/runtime.ts';
 import type { Ending } from '../../steps/execution-host.ts';
 import type { Clock } from '../clock.ts';
 import type { Delivery } from '../jobs/delivery.ts';
@@ -65,8 +64,7 @@ export interface RunParts<Body> {
   readonly leases: ConsumerLeases;
   readonly hooks: CompletionHooks;
   readonly isolation: Isolation;
-  /** It is `undefined` in the web build, which isolates no jobs. */
-  readonly member: IsolationMember | undefined;
+  readonly member: IsolationMember;
   readonly clock: Clock;
   readonly jobTimeoutMs: number | undefined;
   onError(error: unknown, job: Delivery<Body>): void;
@@ -109,7 +107,7 @@ export class HandlerRun<Body = unknown> {
   start(): void {
     const { isolation, starter } = this.#parts;
     // A job that the isolation applies to is alone in its batch.
-    if (HAS_ISOLATION && isolation.applies(this.records[0])) return this.#waitForTurn();
+    if (isolation.applies(this.records[0])) return this.#waitForTurn();
     const announced = starter.begin(this.records);
     return announced === undefined ? this.#callHandler() : void this.#callAfter(announced);
   }
@@ -192,7 +190,6 @@ export class HandlerRun<Body = unknown> {
 
   #waitForTurn(): void {
     const { isolation, member, starter, leases } = this.#parts;
-    if (!HAS_ISOLATION || member === undefined) return;
     const [record] = this.records;
     this.#enter('queued');
     isolation.enqueue(member, record, (mayStart) => {
@@ -219,14 +216,14 @@ export class HandlerRun<Body = unknown> {
     suspended.end(first.job.id);
     let returned: unknown;
     let isPending: boolean;
-    if (HAS_LEASE_THREAD) leases.blocking.enterHandler();
+    leases.blocking.enterHandler();
     try {
       returned = context.run(work, this);
-      if (HAS_LEASE_THREAD) leases.blocking.leaveHandler();
+      leases.blocking.leaveHandler();
       const isDurable = first.execution !== undefined || this.#expectsCalls;
       isPending = isThenable(returned) || isDurable || hasOutputBacklog(first);
     } catch (error) {
-      if (HAS_LEASE_THREAD) leases.blocking.leaveHandler();
+      leases.blocking.leaveHandler();
       this.call = context.returned(false);
       first.execution?.close(error);
       return this.#settle({ kind: 'threw', error });

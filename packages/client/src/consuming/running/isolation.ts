@@ -55,7 +55,7 @@ interface Turn {
 }
 
 export class Isolation {
-  readonly members = new Set<IsolationMember>();
+  readonly #members = new Set<IsolationMember>();
   readonly #waiting = new Set<Turn>();
   readonly #spared = new WeakSet<JobRecord>();
   /** Number of jobs that are being spared. No job starts until the cluster knows about them. */
@@ -69,6 +69,14 @@ export class Isolation {
   #isExposed = false;
   /** The last time at which a protected job was known to be working. */
   #workedMs = 0;
+
+  join(member: IsolationMember): void {
+    this.#members.add(member);
+  }
+
+  leave(member: IsolationMember): void {
+    this.#members.delete(member);
+  }
 
   /** Returns whether a job must call `enqueue` before it starts. */
   applies(record: JobRecord): boolean {
@@ -96,7 +104,7 @@ export class Isolation {
     this.#isExclusive = now - (this.#suspectedMs ?? -Infinity) < EXCLUSIVE_MS;
     for (const turn of this.#waiting)
       if (!isLeased(turn.record) || turn.member.isStopping()) this.#end(turn, false);
-    const running = [...this.members]
+    const running = [...this.#members]
       .flatMap((member) => member.listJobs().map(({ record, call }) => ({ member, record, call })))
       .filter(({ record }) => isLeased(record));
     const present = [...running, ...this.#waiting].map(({ record }) => record);
@@ -118,7 +126,7 @@ export class Isolation {
 
   /** Returns the waiting jobs that may start beside the running ones. */
   #select(running: readonly RunningJob[], now: number): Turn[] {
-    const members = [...this.members];
+    const members = [...this.#members];
     const guarded = running.filter(({ record }) => this.#isProtected(record));
     const byRole: Record<Role, RunningJob[]> = { suspect: [], 'at-risk': [], once: [], other: [] };
     for (const job of guarded) byRole[roleOf(job.record)].push(job);

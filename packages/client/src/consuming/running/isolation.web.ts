@@ -1,7 +1,6 @@
-import type { IsolationMember } from './isolation.ts';
-
 /** The web build isolates no jobs. It cannot tell which handler waits for another job, so isolation could deadlock. */
 export const isolation = {
-  members: new Set<IsolationMember>(),
+  join(): void {},
+  leave(): void {},
   applies: (): boolean => false,
 };

@@ -1,4 +1,3 @@
-import { HAS_EMBEDDED_QUEUE, HAS_LEASE_THREAD } from '../../platform/runtime.ts';
 import { performance } from '../../platform/timers.ts';
 import type { Alarm, Clock } from '../clock.ts';
 import type { BlockingPort } from '../leases/lease-thread.ts';
@@ -38,14 +37,14 @@ export class JobTimeout {
 
   /** Returns whether at least `ms` milliseconds of real time have counted toward the timeout. */
   hasCounted(ms: number): boolean {
-    return HAS_EMBEDDED_QUEUE && performance.now() - this.#sinceMs >= ms;
+    return performance.now() - this.#sinceMs >= ms;
   }
 
   /** Starts the timer for the time that is left. A synchronous handler never needs it. */
   start(): void {
     this.stop();
     this.#isOverdue = false;
-    if (HAS_LEASE_THREAD) this.#countExcusedMs ??= this.#blocking.startExcusing();
+    this.#countExcusedMs ??= this.#blocking.startExcusing();
     this.#alarm = this.#clock.setAlarm(this.#sinceMs, this.#limitMs, () => this.#expire());
   }
 
@@ -73,7 +72,7 @@ export class JobTimeout {
   }
 
   #expire(): void {
-    const blockedMs = HAS_LEASE_THREAD ? (this.#countExcusedMs?.() ?? 0) - this.#excusedMs : 0;
+    const blockedMs = (this.#countExcusedMs?.() ?? 0) - this.#excusedMs;
     this.#excusedMs += blockedMs;
     if (blockedMs > 0) return this.#postpone(blockedMs);
     // Only the end of a request shows whether the cluster has caused the delay.
