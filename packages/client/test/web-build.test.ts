@@ -5,8 +5,6 @@ import type * as nodeSchemas from '../src/common/api-schemas.ts';
 import type * as webSchemas from '../src/common/api-schemas.web.ts';
 import type * as nodeHints from '../src/common/certificate-hints.ts';
 import type * as webHints from '../src/common/certificate-hints.web.ts';
-import type * as nodeOptions from '../src/common/foreign-options.ts';
-import type * as webOptions from '../src/common/foreign-options.web.ts';
 import type * as nodeThread from '../src/consuming/leases/lease-thread.ts';
 import type * as webThread from '../src/consuming/leases/lease-thread.web.ts';
 import type * as nodeIsolation from '../src/consuming/running/isolation.ts';
@@ -45,7 +43,6 @@ type Routes<Table> = { [Name in keyof Table]: Omit<Table[Name], 'replies'> };
   | Replaces<nodeThread.SharedLeaseTable, webThread.SharedLeaseTable>
   | Replaces<Omit<typeof nodeIsolation.isolation, 'enqueue'>, typeof webIsolation.isolation>
   | Replaces<typeof nodeHints, typeof webHints>
-  | Replaces<typeof nodeOptions, typeof webOptions>
   | Replaces<typeof nodeNetwork, typeof webNetwork>
   | Replaces<typeof nodeEnvProxy, typeof webEnvProxy>
   | Replaces<typeof nodeBytes, typeof webBytes>

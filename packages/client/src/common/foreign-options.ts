@@ -140,10 +140,3 @@ export const DEFAULT_JOB_OPTIONS: Unsupported = [
   'defaultJobOptions',
   'Pass message options to each publish call.',
 ];
-
-export const REQUEUE: Unsupported = [
-  'requeue',
-  'nack() retries the message. To dead-letter it, call reject().',
-];
-
-export const TZ: Unsupported = ['tz', 'Set timeZone on the schedule, in the second argument.'];
