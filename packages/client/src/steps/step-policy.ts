@@ -1,4 +1,5 @@
 import { DELAY_MS_MAX, FAILURES_MAX } from '@rrmq/contract';
+import { inheritBackoffCap } from '@rrmq/contract/internal';
 import { invalidCall } from '../common/error.ts';
 import { checkOptions } from '../common/option-check.ts';
 import { OPTIONS } from '../common/option-names.ts';
@@ -121,8 +122,7 @@ export function findOriginalError(policy: Policy | undefined, thrown: unknown): 
 /** Returns the delay before the next attempt, or `undefined` if the failure of attempt number `attempt` is final. */
 export function planRetry(retries: Retries, attempt: number, thrown: unknown): number | undefined {
   const { maxFailures, initialMs, jitter } = retries;
-  // A delay that starts at the default cap would never double. Importing `inheritBackoffCap` would enlarge the web build.
-  const { maxMs = initialMs < MAX_MS ? MAX_MS : DELAY_MS_MAX } = retries;
+  const { maxMs = inheritBackoffCap(initialMs, MAX_MS) } = retries;
   if (attempt >= maxFailures || classNameOf(thrown) === 'Reject') return undefined;
   const delayMs = Math.min(initialMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX), maxMs);
   return retryDelayOf(thrown) ?? Math.round(delayMs * (1 - jitter * Math.random()));

@@ -202,6 +202,7 @@ export {
   WAIT_DESCRIPTION_BYTES_MAX,
   CONFLICT_WAIT_HOURS,
   RANKS_PER_ORDER,
+  inheritBackoffCap,
   reducedBatchSize,
   FLOWS_PER_BATCH_MAX,
   FLOW_DEPENDENCIES_MAX,
@@ -234,7 +235,6 @@ export {
   TOPIC_SETTINGS,
   type TopicSetting,
   buildSettings,
-  inheritBackoffCap,
   switchNames,
   topicSettings,
 } from '../topics/topic-settings.ts';

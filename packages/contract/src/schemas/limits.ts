@@ -58,6 +58,11 @@ export const LEASE_MS_MAX = 43_200_000;
 
 /** Maximum delay of a message or a retry (one year). */
 export const DELAY_MS_MAX = 31_536_000_000;
+
+/** Returns the `backoff.maxMs` of a policy that sets only `initialMs`. A cap that would prevent any doubling is lifted. */
+export const inheritBackoffCap = (initialMs: number, inheritedMs: number): number =>
+  initialMs > 0 && inheritedMs <= initialMs ? DELAY_MS_MAX : inheritedMs;
+
 /** Maximum time to live of a message (one year). */
 export const TTL_MS_MAX = 31_536_000_000;
 /** Maximum value of a topic's `dedupMs` (one week). */

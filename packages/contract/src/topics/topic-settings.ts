@@ -520,7 +520,3 @@ export const switchNames: readonly SwitchName[] = topicSettings
 /** Builds an object in the form of the HTTP API from a value for each setting. It omits `undefined` values. */
 export const buildSettings = (getValue: (setting: TopicSetting) => unknown) =>
   buildFields(topicSettings.map((setting) => [setting.path, getValue(setting)]));
-
-/** Returns the `backoff.maxMs` of a policy that sets only `initialMs`. A cap that would prevent any doubling is lifted. */
-export const inheritBackoffCap = (initialMs: number, inheritedMs: number): number =>
-  initialMs > 0 && inheritedMs <= initialMs ? DELAY_MS_MAX : inheritedMs;
