@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { findBrowser, findProgram, startBrowser } from '@rrmq/test-support/browser';
 import { TestCluster } from '@rrmq/test-support/test-cluster';
 import { type BuildOptions, build, transformSync } from 'esbuild';
-import type { Browser } from 'playwright-core';
+import type { Browser, Request } from 'playwright-core';
 
 const clients = fileURLToPath(new URL('clients/', import.meta.url));
 const packages = fileURLToPath(new URL('../../../', import.meta.url));
@@ -33,8 +33,10 @@ async function bundle(contents: string, options: BuildOptions): Promise<string> 
 function installSdk(): void {
   const { folder } = cluster;
   writeFileSync(folder.file('package.json'), '{"dependencies":{"@rrmq/client":"*"}}');
-  const { code } = transformSync(readFileSync(`${clients}sdk-tour.ts`), { loader: 'ts' });
-  writeFileSync(folder.file('sdk-tour.mjs'), code);
+  for (const name of ['sdk-tour', 'fast-paths']) {
+    const { code } = transformSync(readFileSync(`${clients}${name}.ts`), { loader: 'ts' });
+    writeFileSync(folder.file(`${name}.mjs`), code);
+  }
   const files = ['client', 'contract'].flatMap((name) => [`${name}/dist`, `${name}/package.json`]);
   for (const file of files) {
     cpSync(packages + file, folder.file(`node_modules/@rrmq/${file}`), { recursive: true });
@@ -55,7 +57,10 @@ beforeAll(async () => {
   origin = `http://127.0.0.1:${(site.address() as AddressInfo).port}`;
   cluster = await TestCluster.start(3, ['--allow-origin', origin]);
   installSdk();
-  const exported = "export { tour } from './sdk-tour.mjs'; export { connect } from '@rrmq/client';";
+  const exported = `
+    export { tour } from './sdk-tour.mjs';
+    export { takeFastPaths } from './fast-paths.mjs';
+    export { connect } from '@rrmq/client';`;
   script = await bundle(exported, { format: 'iife', globalName: 'sdk' });
   followerUrl = cluster.url(((await cluster.leader()).index + 1) % 3);
 });
@@ -177,6 +182,34 @@ const browserPath = findBrowser();
 
   it('runs through a follower', async () => {
     expect(await evaluate(origin, `sdk.${callTour('chromium')}`)).toEqual(expected('Uint8Array'));
+  });
+
+  it('shares requests, and keeps the results of a fan-out for the next run', async () => {
+    const page = await browser.newPage();
+    const requests: Request[] = [];
+    page.on('request', (request) => requests.push(request));
+    await page.goto(origin);
+    expect(await page.evaluate(`sdk.takeFastPaths('${followerUrl}', 'fast')`)).toEqual({
+      integers: ['9223372036854775809', '9223372036854775810', 'plain'],
+      cancels: ['canceled', 'unknown-message', 'canceled'],
+      flows: ['published', 'unknown-topic', 'published'],
+      fanOut: [[[2, 4, 6], 'children', [8], 'yes'], 4],
+    });
+    // A slow response causes a retry, so the number of requests can vary.
+    const sent = requests.map((each) => `${each.url()} ${each.postData() ?? ''}`).join('\n');
+    expect(sent).toMatch(/fast-integers\/messages .*9223372036854775809.*plain/);
+    expect(sent).toContain('/cancellations ');
+    expect(sent).toContain('/flows/batch ');
+    expect(sent).toContain('"addChildren":{"name":"double"');
+    expect(sent).not.toContain('"addChildren":{"name":"raced"');
+    const [, afterSignal] = /\/signals\b(.*)/s.exec(sent) ?? [];
+    expect(afterSignal).not.toContain('/children?step=double');
+  });
+
+  it("suggests the counterpart of another queue's option", async () => {
+    const topic = `sdk.connect('${followerUrl}').topic('chromium')`;
+    const publish = `${topic}.publish(1, { retries: 3 }).catch(String)`;
+    expect(await evaluate(origin, publish)).toContain('Use maxFailures and add 1');
   });
 
   it('publishes and reads output in a page without the consumer', async () => {
