@@ -7,8 +7,8 @@ import socket
 import subprocess
 import time
 import uuid
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -30,7 +30,11 @@ def until(condition: Callable[[], T | None]) -> T:
 
 # The range of this Jest worker, as in packages/test-support/src/free-ports.ts.
 PORT_MIN = 10_081 + 7000 * (int(os.environ.get("JEST_WORKER_ID", "0")) % 2)
-_unused_ports = random.sample(range(PORT_MIN, PORT_MIN + 6800), 6800)
+# A port looks free while its node is starting, so the processes of a parallel run divide the range.
+_PROCESS_INDEX = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
+_PROCESS_COUNT = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+_unused_ports = list(range(PORT_MIN + _PROCESS_INDEX, PORT_MIN + 6800, _PROCESS_COUNT))
+random.shuffle(_unused_ports)
 
 
 def find_free_ports(count: int) -> list[int]:
@@ -44,17 +48,17 @@ def find_free_ports(count: int) -> list[int]:
 
 
 class Cluster:
-    def __init__(self, folder: Path, *flags: str) -> None:
-        ports = find_free_ports(6)
+    def __init__(self, folder: Path, *flags: str, size: int = 1) -> None:
+        ports = find_free_ports(2 * size)
         addresses = [
-            {"ip": "127.0.0.1", "port": ports[at], "internal_port": ports[at + 3]} for at in range(3)
+            {"ip": "127.0.0.1", "port": ports[at], "internal_port": ports[at + size]} for at in range(size)
         ]
         (folder / "config.json").write_text(json.dumps({"addresses": addresses}))
         self.folder = folder
         self.flags = flags
-        self.urls = [f"http://127.0.0.1:{port}" for port in ports[:3]]
+        self.urls = [f"http://127.0.0.1:{port}" for port in ports[:size]]
         self.http = httpx.Client(timeout=TIMEOUT)
-        self.nodes = [self.spawn(index) for index in range(3)]
+        self.nodes = [self.spawn(index) for index in range(size)]
 
     def __enter__(self) -> "Cluster":
         return self
@@ -88,7 +92,7 @@ class Cluster:
     def restart(self, *flags: str) -> None:
         self.__exit__()
         self.flags = flags
-        self.nodes = [self.spawn(index) for index in range(3)]
+        self.nodes = [self.spawn(index) for index in range(len(self.urls))]
 
     def api(self, method: str, path: str, **body: object) -> Any:
         def attempt() -> httpx.Response | None:
@@ -117,3 +121,12 @@ class Cluster:
 
     def wait_for_state(self, topic: str, id: str, state: str) -> Any:
         return until(lambda: found if (found := self.message(topic, id))["state"] == state else None)
+
+
+@contextmanager
+def start_cluster(folder: Path, size: int = 1) -> Iterator[Cluster]:
+    """Yields a cluster once it has a leader."""
+    # With the default timeout, a short stall causes an election, which can repeat a delivery or a request.
+    with Cluster(folder, "--election-timeout-ms", "2000", size=size) as cluster:
+        until(cluster.find_leader)
+        yield cluster

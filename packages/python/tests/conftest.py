@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Any
 
 import pytest
-from cluster import Cluster, find_free_ports, until
+from cluster import Cluster, find_free_ports, start_cluster, until
 
 import rrmq
 from rrmq._tasks.task import declared
@@ -16,9 +16,8 @@ from rrmq._transport.transport import Transport
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    # With the default timeout, a short stall causes an election, which can repeat a delivery or a request.
-    with Cluster(tmp_path_factory.mktemp("cluster"), "--election-timeout-ms", "2000") as cluster:
-        until(cluster.find_leader)
+    """A single node, which the files of one process share. A file that tests failover overrides this."""
+    with start_cluster(tmp_path_factory.mktemp("cluster")) as cluster:
         yield cluster
 
 

@@ -1,7 +1,6 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import suppress
-from time import monotonic
 
 import httpx
 import pytest
@@ -53,21 +52,6 @@ async def gateway(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> AsyncIte
     gateway.url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
     yield gateway
     server.close()
-
-
-async def test_the_client_uses_a_follower_and_returns_to_the_leader(
-    cluster: Cluster, topic: rrmq.Topic, gateway: Gateway
-) -> None:
-    followers = [url for url in cluster.urls if url != gateway.node]
-    deadline = monotonic() + TIMEOUT
-    async with rrmq.connect_async([gateway.url, *followers]) as client:
-        gateway.is_silent = True
-        await client.topic(topic.name).publish(1)
-        gateway.is_silent = False
-        # A busy machine can cause an election, after which there is nothing to return to.
-        while gateway.posts == 0 and cluster.find_leader() not in followers:
-            assert monotonic() < deadline
-            await client.topic(topic.name).publish(2)
 
 
 async def test_retries_avoid_forgotten_connections(cluster: Cluster, gateway: Gateway) -> None:

@@ -12,7 +12,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import httpx
-from cluster import ROOT, TIMEOUT, Cluster, until
+import pytest
+from cluster import ROOT, TIMEOUT, Cluster, start_cluster, until
 from postgres import Postgres, start_postgres
 
 import rrmq
@@ -36,6 +37,12 @@ CREATE FUNCTION handle(topic text, body text) RETURNS void LANGUAGE sql
   AS $$ SELECT pg_advisory_xact_lock_shared(2) WHERE body = 'slow-job';
         INSERT INTO handled VALUES (topic, body) $$;
 """
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    with start_cluster(tmp_path_factory.mktemp("cluster"), size=3) as cluster:
+        yield cluster
 
 
 class Host:

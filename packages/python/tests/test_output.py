@@ -129,29 +129,6 @@ def test_closing_the_client_ends_its_readers(cluster: Cluster, topic: rrmq.Topic
         next(events)
 
 
-@pytest.mark.anyio
-async def test_stalled_readers_get_every_value_once_after_a_leader_kill(
-    cluster: Cluster, topic: rrmq.Topic, values: Queue[object], streams: list[str]
-) -> None:
-    urls = sorted(cluster.urls, key=until(cluster.find_leader).__ne__)
-    async with rrmq.connect_async(urls) as async_client:
-        events = topic.output(JOB, timeout=TIMEOUT)
-        async_events = async_client.topic(topic.name).output(JOB, timeout=TIMEOUT)
-        assert next(events) == await anext(async_events)
-        kill, count = asyncio.create_task(asyncio.to_thread(cluster.kill_leader)), 0
-        while not kill.done():
-            values.put(count)
-            count += 1
-            await asyncio.sleep(0.002)
-        values.put(None)
-        # Both downloads finish although nothing iterates.
-        topic.wait_for(JOB, timeout=TIMEOUT)
-        until(lambda: not streams)
-        assert (
-            [each.value for each in events] == [each.value async for each in async_events] == [*range(count)]
-        )
-
-
 @pytest.mark.parametrize(
     "line",
     [

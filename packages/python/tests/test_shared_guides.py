@@ -9,7 +9,7 @@ from datetime import timedelta
 from typing import Any
 
 import pytest
-from cluster import ROOT, TIMEOUT, Cluster, until
+from cluster import ROOT, TIMEOUT, Cluster, start_cluster, until
 
 import rrmq
 from rrmq.testing import run_handler
@@ -50,8 +50,7 @@ threading.Thread(target=announce, daemon=True).start()
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Has its own topics, because these guides reuse names from the Python guide."""
-    with Cluster(tmp_path_factory.mktemp("cluster"), "--election-timeout-ms", "2000") as cluster:
-        until(cluster.find_leader)
+    with start_cluster(tmp_path_factory.mktemp("cluster")) as cluster:
         yield cluster
 
 

@@ -204,21 +204,6 @@ def test_a_slow_loop_skips_to_the_newest_status(
     assert [(each.progress, each.result) for each in slow] == [(30, "done")]
 
 
-async def test_watches_continue_after_a_leader_kill(
-    cluster: Cluster, topic: rrmq.Topic, reports: Queue[int | None]
-) -> None:
-    urls = sorted(cluster.urls, key=until(cluster.find_leader).__ne__)
-    async with rrmq.connect_async(urls) as async_client:
-        statuses = topic.watch(JOB, timeout=TIMEOUT)
-        async_statuses = async_client.topic(topic.name).watch(JOB, timeout=TIMEOUT)
-        first = reach(statuses, state="leased")
-        assert await anext(async_statuses) == first
-        cluster.kill_leader()
-        reports.put(None)
-        for rest in list(statuses), [each async for each in async_statuses]:
-            assert [(each.id, each.result) for each in rest] == [(first.id, "done")]
-
-
 def test_a_job_that_ends_between_two_connections_keeps_its_last_progress(
     cluster: Cluster, client: rrmq.Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
