@@ -17,11 +17,13 @@ from processes import is_alive
 import rrmq
 from rrmq.testing import run_handler
 
+# A native call outlasts two leases.
 NATIVE_SECONDS = 7
 
 
 def call_native() -> None:
-    ctypes.PyDLL(None).sleep(NATIVE_SECONDS)
+    """Holds the GIL until the file `native-gate` exists. The loop also ends after a failed test."""
+    ctypes.PyDLL(None).system(b"for _ in $(seq 1200); do [ -e native-gate ] && break; sleep .1; done")
 
 
 async def work_async(name: str) -> None:
@@ -115,7 +117,7 @@ def start_unanswered(urls: str, topic: str) -> rrmq.Worker:
             raise rrmq.RrmqError("The request has timed out.", "timeout", retryable=True)
 
         note("native")
-        call_native()
+        ctypes.PyDLL(None).sleep(NATIVE_SECONDS)
         leases: Any = copy(job._consumer.leases.extender)
         leases._transport = SimpleNamespace(request=refuse, worker_header={})
         asyncio.run(leases.extend([job._delivery], 1))

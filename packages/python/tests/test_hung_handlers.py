@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 from cluster import TIMEOUT, Cluster
+from hung_app import NATIVE_SECONDS
 from processes import is_alive
 from test_kill_after import ENDLESS_SECONDS, Story, count_reasons, play_stories
 
@@ -51,6 +52,8 @@ def ends_before_the_next_job(story: Story, function: str, task: str, body: str, 
 
 
 def keeps_the_process_of_a_handler_that_ends(story: Story, function: str, task: str) -> None:
+    # A stall must not use up the handler's grace period.
+    story.set_limit("UNWIND_SECONDS", 5)
     start(story, function)
     id = enqueue_keyed(story, task, "obey")
     later = enqueue_keyed(story, "probe")
@@ -123,7 +126,7 @@ def fails_a_handler_that_ends_late(story: Story) -> None:
 
 
 def releases_an_endless_neighbor(story: Story, body: str) -> None:
-    story.shorten("NEIGHBOR_SECONDS_MAX", LEASE_SECONDS + 1)
+    story.set_limit("NEIGHBOR_SECONDS_MAX", LEASE_SECONDS + 1)
     start(story, "start", lease=LEASE_SECONDS if body == "freeze" else ENDLESS_SECONDS)
     id, neighbor, _ = hang_beside_a_neighbor(story, body)
     completed = story.wait_for(neighbor, "completed")
@@ -133,7 +136,7 @@ def releases_an_endless_neighbor(story: Story, body: str) -> None:
 
 
 def gives_a_neighbor_its_own_timeout(story: Story) -> None:
-    story.shorten("NEIGHBOR_SECONDS_MAX", 0)
+    story.set_limit("NEIGHBOR_SECONDS_MAX", 0)
     start(story, "start")
     neighbor = story.enqueue("patient", "sleep")
     story.list_starts("sleep", 1)
@@ -159,7 +162,7 @@ def calls_the_hook_once(story: Story, body: str) -> None:
 
 
 def limits_a_hung_hook(story: Story) -> None:
-    story.shorten("HOOK_SECONDS_MAX", 1)
+    story.set_limit("HOOK_SECONDS_MAX", 1)
     start(story, "start_with_hung_hook")
     assert_timed_out(story, story.enqueue("slow", "convert"))
     story.end()
@@ -173,8 +176,9 @@ def keeps_the_jobs_of_a_native_call(story: Story, function: str) -> None:
         (story.folder / "neighbor-gate").touch()
     start(story, function, lease=LEASE_SECONDS)
     story.list_starts("native", 1)
-    time.sleep(LEASE_SECONDS + 1)
+    time.sleep(NATIVE_SECONDS)
     assert story.cluster.message(story.topic.name, ids[1])["state"] == "leased"
+    (story.folder / "native-gate").touch()
     (story.folder / "neighbor-gate").touch()
     for id in ids:
         completed = story.wait_for(id, "completed")

@@ -85,14 +85,16 @@ def releases_a_blocked_parent(story: Story, way: str, task: str, child: str) -> 
 
 
 def spares_a_parent_of_a_healthy_child(story: Story, way: str) -> None:
-    code = "from rrmq._command import retirement\nretirement.WAITING_SECONDS_MAX = 0"
-    (story.folder / "sitecustomize.py").write_text(code)
+    story.set_limit("WAITING_SECONDS_MAX", 0, "_command.retirement")
     start(story)
+    # The child is delayed until the replacement has started, so that it runs there.
+    id = call_parent(story, way, name="gated", delay=3600)
+    until(lambda: story.topic.count("delayed"))
     hung = story.enqueue("child", "sleep", max_failures=2)
-    # The delay sends the child to the replacement.
-    id = call_parent(story, way, name="gated", delay=3)
-    story.list_starts("gated", 1)
     story.wait_for_line("is being replaced while")
+    story.wait_for_line("Consuming")
+    story.cluster.api("POST", f"topics/{story.topic.name}/bulk", action="run-now", state="delayed")
+    story.list_starts("gated", 1)
     # Only time can show that the searches find nothing.
     time.sleep(3 * SEARCH_PAUSE_SECONDS)
     (story.folder / "child-gate").touch()
@@ -160,9 +162,7 @@ def spares_a_job_that_has_stopped_reading(story: Story, task: str) -> None:
 
 
 def bounds_the_reruns(story: Story, dedup_id: str) -> None:
-    (story.folder / "sitecustomize.py").write_text(
-        "from rrmq._command import reruns\nreruns.RELEASES_MAX = 1"
-    )
+    story.set_limit("RELEASES_MAX", 1, "_command.reruns")
     start(story)
     id = story.enqueue("publisher", dedup_id)
     if dedup_id:

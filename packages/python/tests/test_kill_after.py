@@ -33,13 +33,18 @@ def count_reasons(job: Any, text: str) -> int:
 
 
 class Story(Command):
+    def __init__(self, cluster: Cluster, topic: rrmq.Topic, folder: Path) -> None:
+        super().__init__(cluster, topic, folder)
+        # A worker that gives up on a late response gets its jobs again, and the stories count deliveries.
+        self.set_limit("RESPONSE_SECONDS", 10, "_transport.transport")
+
     def run(self, function: str, *flags: str, grace: float = GRACE_SECONDS) -> None:
         self.start(f"kill_after_app:{function}", "--kill-after", str(grace), *flags)
 
-    def shorten(self, limit: str, seconds: float) -> None:
-        """Changes one of the supervisor's limits."""
-        code = f"from rrmq._command import job_tracker\njob_tracker.{limit} = {seconds}"
-        (self.folder / "sitecustomize.py").write_text(code)
+    def set_limit(self, limit: str, value: float, module: str = "_command.job_tracker") -> None:
+        """Changes a constant of the SDK in every process of the command."""
+        with (self.folder / "sitecustomize.py").open("a") as file:
+            file.write(f"import rrmq.{module} as module\nmodule.{limit} = {value}\n")
 
     def list_starts(self, name: str, count: int = 0) -> list[int]:
         """Returns the process ID of each start, once there are at least `count`."""
@@ -279,7 +284,7 @@ def counts_once_at_the_hard_timeout(story: Story) -> None:
 
 def leaves_an_endless_freeze_to_the_lease(story: Story) -> None:
     story.cluster.api("PATCH", f"topics/{story.topic.name}", leaseMs=1000)
-    story.shorten("FROZEN_SECONDS_MAX", 2)
+    story.set_limit("FROZEN_SECONDS_MAX", 2)
     story.run("start")
     story.wait_for(story.begin_job("freeze"), "dead")
     os.kill(story.list_starts("freeze", 1)[0], signal.SIGKILL)

@@ -15,7 +15,7 @@ from rrmq._command import main
 from rrmq.testing import eager
 
 TASKS = """
-import threading, time, rrmq
+import os, threading, time, rrmq
 client = rrmq.connect({url!r})
 lock, running = threading.Lock(), []
 
@@ -23,6 +23,11 @@ def work(name):
     with lock:
         running.append(name)
         seen = [len(running), running.count(name)]
+        if len(running) == 3:
+            open("full", "w").close()
+    while not os.path.exists("full"):
+        time.sleep(0.01)
+    # This gives a fourth job the time to start, if it may.
     time.sleep(0.1)
     with lock:
         running.remove(name)
