@@ -21,10 +21,12 @@ TIMEOUT = 60
 
 
 def until(condition: Callable[[], T | None]) -> T:
-    deadline = time.monotonic() + TIMEOUT
+    started_at = time.monotonic()
     while not (value := condition()):
-        assert time.monotonic() < deadline, "The condition did not become true."
-        time.sleep(0.02)
+        waited = time.monotonic() - started_at
+        assert waited < TIMEOUT, "The condition did not become true."
+        # Many conditions send a request, so the pause grows to leave the CPU to the other tests.
+        time.sleep(min(0.005 + waited / 10, 0.1))
     return value
 
 
@@ -58,21 +60,36 @@ class Cluster:
         self.flags = flags
         self.urls = [f"http://127.0.0.1:{port}" for port in ports[:size]]
         self.http = httpx.Client(timeout=TIMEOUT)
+        self._reapers: dict[int, subprocess.Popen[bytes]] = {}
         self.nodes = [self.spawn(index) for index in range(size)]
 
     def __enter__(self) -> "Cluster":
         return self
 
     def __exit__(self, *_: object) -> None:
-        for node in self.nodes:
-            node.kill()
-            node.wait()
+        for index in range(len(self.nodes)):
+            self.kill(index)
 
     def spawn(self, index: int) -> subprocess.Popen[bytes]:
         command = ["node", str(ROOT / "apps/node/bin/rrmq-node.js"), "config.json", str(index), *self.flags]
         env = {**os.environ, "RRMQ_MEMORY_BYTES": str(256 * 2**20)}
         with (self.folder / f"{index}.log").open("a") as log:
-            return subprocess.Popen(command, cwd=self.folder, env=env, stdout=log, stderr=log)
+            # Linux can share the CPU by session. In the session of the tests, a node would starve whenever
+            # many worker commands start, because each of their processes has a session of its own.
+            node = subprocess.Popen(
+                command, cwd=self.folder, env=env, stdout=log, stderr=log, start_new_session=True
+            )
+        # The reaper's input ends if this process is killed, as after an interrupted parallel run.
+        reaper = ["sh", "-c", f"read _; kill -9 {node.pid}"]
+        self._reapers[index] = subprocess.Popen(reaper, stdin=subprocess.PIPE, start_new_session=True)
+        return node
+
+    def kill(self, index: int) -> None:
+        with self._reapers[index] as reaper:
+            reaper.kill()
+            reaper.wait()
+        self.nodes[index].kill()
+        self.nodes[index].wait()
 
     def find_leader(self) -> str | None:
         """Returns the leader's URL once every node is ready."""
@@ -84,8 +101,7 @@ class Cluster:
 
     def kill_leader(self) -> None:
         index = self.urls.index(until(self.find_leader))
-        self.nodes[index].kill()
-        self.nodes[index].wait()
+        self.kill(index)
         self.nodes[index] = self.spawn(index)
         until(self.find_leader)
 

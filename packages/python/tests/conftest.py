@@ -1,17 +1,39 @@
 import shutil
 import socket
 import subprocess
+import time
 import uuid
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
 from typing import Any
 
 import pytest
-from cluster import Cluster, find_free_ports, start_cluster, until
+from cluster import TIMEOUT, Cluster, find_free_ports, start_cluster, until
 
 import rrmq
 from rrmq._tasks.task import declared
 from rrmq._transport.transport import Transport
+
+# These files start first, in this order, and the others follow by name.
+FIRST_FILES = [
+    # The longest files would otherwise delay the end of a parallel run.
+    "test_hung_waits.py",
+    "test_kill_after.py",
+    "test_hung_handlers.py",
+    "test_batch_command.py",
+    # On Python 3.10, a configured Django keeps a caller's frames in a cycle, so this precedes Django's tests.
+    "test_memory.py",
+    # A process can configure Django only once. The other files accept this file's settings.
+    "test_django.py",
+    # These files take long too, and their names would put them near the end.
+    "test_service_stops.py",
+    "test_task_command.py",
+]
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    ranks = {name: rank for rank, name in enumerate(FIRST_FILES)}
+    items.sort(key=lambda item: ranks.get(item.path.name, len(ranks)))
 
 
 @pytest.fixture(scope="session")
@@ -84,6 +106,24 @@ def streams(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     monkeypatch.setattr(Transport, "stream", track)
     return paths
+
+
+@pytest.fixture
+def three_attempts(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Uses up a request's default timeout in three failed attempts, each of which may take seconds."""
+    attempt, skipped = Transport._attempt, 0
+
+    async def attempt_and_skip(*args: Any, **options: Any) -> Any:
+        nonlocal skipped
+        try:
+            return await attempt(*args, **options)
+        except rrmq.RrmqError:
+            skipped += 10
+            raise
+
+    monkeypatch.setattr(Transport, "_attempt", attempt_and_skip)
+    monkeypatch.setattr("rrmq._transport.transport.monotonic", lambda: time.monotonic() + skipped)
+    monkeypatch.setattr("rrmq._transport.transport.RESPONSE_SECONDS", TIMEOUT)
 
 
 @pytest.fixture

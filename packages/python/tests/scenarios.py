@@ -1,13 +1,14 @@
 """Runs slow scenarios side by side, and reports each as a test of its own."""
 
+import os
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
 
-# More processes than this would starve each other on a small machine.
-SCENARIOS_MAX = 5
+# More processes than this would starve each other on two cores. A parallel run has several such files open.
+SCENARIOS_MAX = 2 if "PYTEST_XDIST_WORKER" in os.environ else 5
 
 
 @contextmanager

@@ -133,6 +133,7 @@ async def test_a_large_job_passes_through_mutual_tls(
     assert [getattr(each, "value", None) for each in events] == [True]
 
 
+@pytest.mark.usefixtures("three_attempts")
 @pytest.mark.parametrize(("host", "is_trusted"), [("127.0.0.1", False), ("localhost", True)])
 async def test_a_certificate_needs_a_trusted_issuer_and_the_right_name(
     serve: Serve, to_node: Handler, publish: Publish, certificate: Path, host: str, is_trusted: bool
@@ -140,7 +141,7 @@ async def test_a_certificate_needs_a_trusted_issuer_and_the_right_name(
     url = (await serve(to_node, "https")).replace("127.0.0.1", host)
     context = ssl.create_default_context(cafile=certificate) if is_trusted else None
     with pytest.raises(rrmq.RrmqError, match="CERTIFICATE_VERIFY_FAILED") as raised:
-        await publish(url, 1, ssl_context=context, timeout=1)
+        await publish(url, 1, ssl_context=context)
     assert (raised.value.code, raised.value.outcome) == ("unreachable", "none")
 
 
@@ -307,6 +308,7 @@ async def test_a_response_can_arrive_in_any_form(
     assert await publish(await serve(handle), 1) == ["1-1"]
 
 
+@pytest.mark.usefixtures("three_attempts")
 @pytest.mark.parametrize(
     ("response", "code", "outcome"),
     [
@@ -319,21 +321,28 @@ async def test_a_response_can_arrive_in_any_form(
     ids=["empty", "truncated", "not HTTP", "redirect", "silence"],
 )
 async def test_a_bad_response_reports_its_outcome(
-    serve: Serve, publish: Publish, response: bytes | None, code: str, outcome: str
+    serve: Serve,
+    publish: Publish,
+    monkeypatch: pytest.MonkeyPatch,
+    response: bytes | None,
+    code: str,
+    outcome: str,
 ) -> None:
     async def handle(reader: Reader, writer: Writer) -> None:
         await read_request(reader)
         writer.write(await reader.read() if response is None else response)
 
+    if response is None:
+        monkeypatch.setattr("rrmq._transport.transport.RESPONSE_SECONDS", 0.2)
     with pytest.raises(rrmq.RrmqError) as raised:
-        await publish(await serve(handle), 1, timeout=0.5)
-    # On a busy machine, any attempt can time out.
-    assert (raised.value.code, raised.value.outcome) in ((code, outcome), ("timeout", "unknown"))
+        await publish(await serve(handle), 1)
+    assert (raised.value.code, raised.value.outcome) == (code, outcome)
 
 
+@pytest.mark.usefixtures("three_attempts")
 async def test_a_refused_connection_has_no_effect(publish: Publish) -> None:
     with pytest.raises(rrmq.RrmqError) as raised:
-        await publish(f"http://127.0.0.1:{find_free_ports(1)[0]}", 1, timeout=0.2)
+        await publish(f"http://127.0.0.1:{find_free_ports(1)[0]}", 1)
     assert raised.value.outcome == "none"
 
 

@@ -13,26 +13,25 @@ from rrmq._platform.connector import ConnectFailed, Connector
 ADVICE = "run `rrmq dev`. The Python guide says how to install that command."
 
 
+@pytest.mark.usefixtures("three_attempts")
 @pytest.mark.parametrize(
     ("origin", "has_advice"),
     [("http://127.0.0.1", True), ("http://localhost", True), ("https://127.0.0.1", False)],
 )
 def test_a_refused_local_connection_says_how_to_start_a_server(origin: str, has_advice: bool) -> None:
     [port] = find_free_ports(1)
-    with rrmq.connect(f"{origin}:{port}", timeout=0.5) as client, pytest.raises(rrmq.RrmqError) as raised:
+    with rrmq.connect(f"{origin}:{port}") as client, pytest.raises(rrmq.RrmqError) as raised:
         client.topic("orders").publish(1)
     assert (raised.value.code, ADVICE in str(raised.value)) == ("unreachable", has_advice)
 
 
+@pytest.mark.usefixtures("three_attempts")
 def test_a_remote_node_gets_no_such_advice(monkeypatch: pytest.MonkeyPatch) -> None:
     async def refuse(*_: object) -> None:
         raise ConnectFailed("Connection refused")
 
     monkeypatch.setattr(Connector, "connect", refuse)
-    with (
-        rrmq.connect("http://localhost.test", timeout=0.5) as client,
-        pytest.raises(rrmq.RrmqError) as raised,
-    ):
+    with rrmq.connect("http://localhost.test") as client, pytest.raises(rrmq.RrmqError) as raised:
         client.topic("orders").publish(1)
     assert str(raised.value) == "The request to localhost.test failed: Connection refused."
 
