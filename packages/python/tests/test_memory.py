@@ -93,6 +93,9 @@ async def test_a_failed_job_keeps_no_variables(
     client.topics.ensure(jobs, max_failures=1, copy_dead_to=target)
     task = jobs.task(handle_async if kind == "async task" else handle, name="handle")
     options: Any = {hook: upload if kind == "thread" else upload_async} if hook else {}
+    if case == "policy":
+        # A suspension during a slow retry would run the handler again, which would load another picture.
+        options["idle"] = TIMEOUT
     async with rrmq.connect_async(cluster.urls) as other:
         if kind == "thread":
             jobs.start(handle, middleware=[lambda job, call_next: call_next()], **options)

@@ -217,6 +217,8 @@ async def test_no_request_overtakes_a_setup_that_continues_in_the_background(
         await create_if_missing(*args)
 
     monkeypatch.setattr("rrmq._tasks.workers.create_if_missing", create_after_outage)
+    # A request stops waiting for the setup when this much of its timeout is left.
+    monkeypatch.setattr("rrmq._transport.transport.RESPONSE_SECONDS", 3)
     async with rrmq.connect_async(cluster.urls) as own:
         topic = own.topic(jobs.name)
         topic.task(report, name="report")
@@ -230,7 +232,7 @@ async def test_no_request_overtakes_a_setup_that_continues_in_the_background(
             asyncio.to_thread(client.schedules.put, jobs.name, jobs, every=3600),
         )
         target.publish(1)
-        with rrmq.connect(cluster.urls, timeout=2) as hasty, pytest.raises(rrmq.RrmqError) as failure:
+        with rrmq.connect(cluster.urls, timeout=6) as hasty, pytest.raises(rrmq.RrmqError) as failure:
             await asyncio.to_thread(hasty.topics.get, jobs)
         assert failure.value.code == "unknown-topic"
         is_back.set()
@@ -247,7 +249,8 @@ async def test_an_unfinished_setup_fails_no_call_that_the_cluster_would_accept(
         raise rrmq.RrmqError("The cluster has no leader.", "unreachable", retryable=True)
 
     client.topics.ensure(jobs)
-    async with rrmq.connect_async(cluster.urls, timeout=3) as own:
+    monkeypatch.setattr("rrmq._transport.transport.RESPONSE_SECONDS", 3)
+    async with rrmq.connect_async(cluster.urls, timeout=6) as own:
         task = own.topic(jobs.name).task(ship)
         monkeypatch.setattr("rrmq._tasks.workers.create_if_missing", fail)
         rrmq.start_tasks()

@@ -263,6 +263,8 @@ def test_the_clock_waits_for_ordinary_work_beside_a_wait(handler: Any) -> None:
 
 def test_concurrent_waits_do_not_count_as_work(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("asyncio.sleep", AsyncMock())
+    # One wait that counts as work then takes longer than any stall.
+    monkeypatch.setattr(Activity.WORKING, "_value_", TIMEOUT)
 
     async def wait_in_tasks(job: rrmq.AsyncJob) -> None:
         await asyncio.gather(job.sleep("a", DAY), job.sleep("b", DAY))
