@@ -1,14 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
-import { AGENTS_PYTHON, TEST_MS_MAX, runPython } from '../support/python.ts';
+import { AGENTS_PYTHON, TEST_MS_MAX, runPytest } from '../support/python.ts';
 
 if (AGENTS_PYTHON === undefined)
   process.stderr.write('The adapter for Pydantic AI is not tested without RRMQ_PYTHON_AGENTS.\n');
 
 (AGENTS_PYTHON === undefined ? describe.skip : describe)('The adapter for Pydantic AI', () => {
-  const line = 'pytest --quiet tests/agents/test_runs.py tests/agents/test_approvals.py';
+  const files = ['tests/agents/test_runs.py', 'tests/agents/test_approvals.py'];
   it(
     'records calls, retries them and waits for approvals',
-    () => expect(runPython(AGENTS_PYTHON ?? '', line)).toBe(''),
+    () => expect(runPytest(AGENTS_PYTHON ?? '', files.length, files)).toBe(''),
     TEST_MS_MAX,
   );
 });

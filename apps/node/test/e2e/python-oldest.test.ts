@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { TEST_MS_MAX, runPython } from '../support/python.ts';
+import { TEST_MS_MAX, runPytest } from '../support/python.ts';
 
 // `.ci/run` sets this variable to an interpreter that has packages/python/requirements-dev.txt.
 const OLDEST = process.env['RRMQ_PYTHON_OLDEST'];
@@ -8,14 +8,13 @@ if (OLDEST === undefined)
 
 /** The test files that depend most on the versions of Python and Django. The whole suite would take too long. */
 const VERSION_SENSITIVE = [
-  // This comes first, because once Django is configured, its connection handler keeps a caller's frames in a cycle.
-  'memory',
   'async_steps',
   'connections',
   'context',
   'django',
   'guest',
   'library_internals',
+  'memory',
   'publishing',
   'rows',
   'schemas',
@@ -29,10 +28,10 @@ const VERSION_SENSITIVE = [
 ];
 
 (OLDEST === undefined ? describe.skip : describe)('The SDK on the oldest Python and Django', () => {
-  const files = VERSION_SENSITIVE.map((name) => `tests/test_${name}.py`).join(' ');
+  const files = VERSION_SENSITIVE.map((name) => `tests/test_${name}.py`);
   it(
     'passes a selection of its tests',
-    () => expect(runPython(OLDEST ?? '', `pytest --quiet ${files}`)).toBe(''),
+    () => expect(runPytest(OLDEST ?? '', 2, files)).toBe(''),
     TEST_MS_MAX,
   );
 });
