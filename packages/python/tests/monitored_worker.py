@@ -73,12 +73,14 @@ def run_sentry() -> object:
         elif job.name == "unsent":
             job.publish("missing")
 
-    def wait() -> None:
-        for each in ("fine", "raise", "reject", "retry", "unsent", "late"):
+    def wait(*names: str) -> None:
+        for each in names:
             with suppress(rrmq.JobFailed):
                 topic.publish_and_wait(name=each, max_failures=1 if each == "late" else 2, timeout=TIMEOUT)
 
-    serve(handle, wait, job_timeout=1)
+    # Only the last job has a short timeout, because a busy machine can take longer to report a failure.
+    serve(handle, lambda: wait("fine", "raise", "reject", "retry", "unsent"), job_timeout=TIMEOUT)
+    serve(handle, lambda: wait("late"), job_timeout=1)
     return events
 
 

@@ -32,10 +32,12 @@ class RrmqSide(Stage):
         """Returns a topic, which its first call or worker creates."""
         return self.client.topic(f"celery-{name}")
 
-    def work(self, flags: str, function: Callable[[str, str], object] | None = None) -> rrmq.Topic:
+    def work(
+        self, flags: str, function: Callable[[str, str], object] | None = None, lease: int = TIMEOUT
+    ) -> rrmq.Topic:
         """Starts the worker command on a topic of its own. A short lease reveals a crash sooner."""
         tasks = self.open("".join(filter(str.isalnum, flags)))
-        settings: dict[str, Any] = {**TOPIC_DEFAULTS, "lease": 3}
+        settings: dict[str, Any] = {**TOPIC_DEFAULTS, "lease": lease}
         self.client.topics.ensure(tasks.name, **settings)
         target = f"{__name__}:{(function or start).__name__}"
         self.run(f"rrmq {target} {','.join(self.cluster.urls)} {tasks.name} {flags}")
@@ -316,13 +318,13 @@ def retry_on_request(side: RrmqSide) -> object:
 
 @row("Fail after a crash")
 def fail_after_crash(side: RrmqSide) -> object:
-    tasks = side.work("--processes 2")
+    tasks = side.work("--processes 2", lease=3)
     return get(tasks, declare_crash(tasks).enqueue("crash")), side.read("crash")
 
 
 @row("Run again after a crash")
 def recover(side: RrmqSide) -> object:
-    tasks = side.work("--processes 2")
+    tasks = side.work("--processes 2", lease=3)
     return get(tasks, declare_recovery(tasks).enqueue("recovery")), side.read("recovery")
 
 
@@ -334,7 +336,8 @@ def stop(side: RrmqSide) -> object:
 
 @row("Stop a slow task and clean up")
 def stop_softly(side: RrmqSide) -> object:
-    tasks = side.work("")
+    # The flag separates the two slow tasks. If they shared a process that stalls, both would run again.
+    tasks = side.work("--processes 1")
     # The hook runs at least once.
     return get(tasks, declare_soft_limit(tasks).enqueue("soft-limit")), side.read("soft-limit", 2)[:2]
 
