@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { readFileSync } from 'node:fs';
 import { Server, Socket } from 'node:net';
-import { devNull, getPriority, setPriority } from 'node:os';
+import { devNull } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import vm from 'node:vm';
 import { TestEnvironment as NodeEnvironment } from 'jest-environment-node';
@@ -93,9 +93,7 @@ export default class TestEnvironment extends NodeEnvironment {
     vm.createContext = () => createContext(vm.constants.DONT_CONTEXTIFY);
     super(...args);
     vm.createContext = createContext;
-    const [{ globalConfig, projectConfig }, context] = args;
-    // See `test-runner.mjs`. The processes that a test starts inherit the priority.
-    if ('hasLowPriority' in globalConfig) setPriority(Math.min(getPriority(process.ppid) + 10, 19));
+    const [{ projectConfig }, context] = args;
     // Jest loads these files after it has captured the real timers for its own timeouts.
     const setupFiles = projectConfig.setupFilesAfterEnv;
     const { length } = setupFiles;
