@@ -26,13 +26,15 @@ export const SMOKE = [
   'packages/outbox/test/e2e/basics',
 ];
 
-/** The slow tests that best protect jobs and data. Every change must pass them. */
+/** The slow tests that best protect jobs and data, and the repository's own rules. Every change must pass them. */
 const CORE = [
   'apps/node/test/chaos/kill-storm',
-  'apps/node/test/e2e/{ai-sdk-agents,backup,disk-full,embedded,getting-started,join,leadership,locks,pop}',
-  'apps/node/test/e2e/{power-cut,python-agents,python-sdk,restore,restore-from,snapshot,tokens,upgrade}',
+  'apps/node/test/e2e/{backup,disk-full,leadership,power-cut,restore,snapshot,upgrade}',
+  'apps/node/test/e2e/python-{agents,checks,sdk}',
   'apps/simulator/test/seed-sample',
   'packages/client/test/e2e/{consume,handler-rules,ordinary-handlers,publishing,steps}',
+  'packages/queue/test/{command-encoding,former-rules,scripted-logs}',
+  'test/{api-docs,ci-parts,docs,entry-files,generated-docs,limits,message-options,python-contract,repository}',
 ];
 
 /** Tests with browsers, proxies, other languages and runtimes, and of the guides, the CLI and the packaging. */

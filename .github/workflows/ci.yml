@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [required, engine, cluster, ecosystem, power]
+        part: [required, integration, engine, cluster, ecosystem, power]
     # .ci/run installs Debian packages as root. The tests kill processes, which --init then reaps.
     container:
       image: node:20-bookworm
