@@ -1,5 +1,4 @@
 import { expect, it } from '@jest/globals';
-import { FEATURES } from '@rrmq/contract/features';
 import { RealNodes } from './support/real-nodes.ts';
 
 const UNCHANGED = { code: 0, out: '', err: '' };
@@ -22,33 +21,29 @@ async function readTaskLimits(on: RealNodes, topic: string): Promise<unknown[]> 
   return [maxFailures, maxCrashes];
 }
 
-it('keeps the attempts of tasks through an upgrade, an export and an apply', async () => {
-  await using old = await RealNodes.start(1, ['--hold-version', `${FEATURES.taskDefaults - 1}`]);
-  await apply(old, { topics: { stored: {} } });
-  expect(await old.run(['cluster', 'finalize'])).toMatchObject({ code: 0 });
-  expect(await apply(old, { topics: { stored: {} } })).toEqual(UNCHANGED);
+it('keeps the attempts of tasks through an export and an apply', async () => {
+  await using nodes = await RealNodes.start(1);
   const topics = {
     crashes: { maxCrashes: 3 },
-    stored: { leaseMs: 5000 },
     ten: { maxFailures: 10 },
     unset: { keys: { concurrency: 4 } },
   };
-  expect(await apply(old, { topics })).toMatchObject({ code: 0 });
+  expect(await apply(nodes, { topics })).toMatchObject({ code: 0 });
   const readAll = (on: RealNodes) =>
     Promise.all(Object.keys(topics).map((name) => readTaskLimits(on, name)));
   const once = [1, 3];
   const ten = [10, undefined];
-  expect(await readAll(old)).toEqual([once, ten, ten, once]);
+  expect(await readAll(nodes)).toEqual([once, ten, once]);
 
-  const file = await exportFile(old);
-  expect(file.topics).toEqual({ ...topics, stored: { leaseMs: 5000, maxFailures: 10 } });
-  for (const each of [file, { topics }]) expect(await apply(old, each)).toEqual(UNCHANGED);
+  const file = await exportFile(nodes);
+  expect(file.topics).toEqual(topics);
+  expect(await apply(nodes, file)).toEqual(UNCHANGED);
   await using fresh = await RealNodes.start(1);
   await apply(fresh, file);
-  expect(await readAll(fresh)).toEqual([once, ten, ten, once]);
+  expect(await readAll(fresh)).toEqual([once, ten, once]);
 
   await apply(fresh, { topics: { ten: {}, unset: { maxFailures: 10 } } });
-  expect(await readAll(fresh)).toEqual([once, ten, once, ten]);
+  expect(await readAll(fresh)).toEqual([once, once, ten]);
 });
 
 it('reports that `topic set` gives tasks the ten attempts of a handler', async () => {

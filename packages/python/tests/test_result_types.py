@@ -98,12 +98,12 @@ def test_a_step_and_a_child_return_their_value_on_every_run(value: object) -> No
     assert seen == {repr(value)} == {repr(outcome.result)}
 
 
-def test_the_json_stays_as_it_was_and_only_new_values_stop_an_earlier_worker() -> None:
+def test_the_json_stays_as_it_was_beside_the_types() -> None:
     assert encode_result({"a": [1, None]}) == (b'{"a":[1,null]}', {})
     for value in [*STORED, ORDER]:
         encoded = encode_result(value)
         assert (encoded.data, list(encoded.fields)) == (to_json(value), ["resultTypes"])
-    assert all(encode_result(each).fields["typesRequired"] for each in REFUSED)
+    assert all(list(encode_result(each).fields) == ["resultTypes"] for each in REFUSED)
 
 
 @pytest.mark.parametrize("function", [load_order, partial(load_order), partial(Cents, 5)])

@@ -98,7 +98,7 @@ export class TopicWatcher {
       if (!isReported && !signal.aborted && !this.#hasWarned) {
         this.#hasWarned = true;
         const text =
-          'POST /v1/ready failed, so empty topics take turns for the shared slots. Upgrade the nodes, or let your proxy pass this request.';
+          'POST /v1/ready failed, so empty topics take turns for the shared slots. Let your proxy pass this request.';
         emitWarning(text, 'RRMQ_SHARED_SLOTS', reasonOf(error));
       }
       return new Map(sent.map((_, index) => [index, 1]));

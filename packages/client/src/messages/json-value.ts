@@ -56,10 +56,9 @@ export function encodeResult(result: unknown): TypedJson {
 }
 
 /** Returns the members of an ack or a step update that hold a result, each with a leading comma. */
-export function toResultMembers({ json, resultTypes, typesRequired }: TypedJson): string {
+export function toResultMembers({ json, resultTypes }: TypedJson): string {
   if (resultTypes === undefined) return `,"result":${json}`;
-  const required = typesRequired === true ? ',"typesRequired":true' : '';
-  return `,"result":${json},"resultTypes":${JSON.stringify(resultTypes)}${required}`;
+  return `,"result":${json},"resultTypes":${JSON.stringify(resultTypes)}`;
 }
 
 /** Serializes a property of an error, which keeps no types. Throws like `encodeResult`. */

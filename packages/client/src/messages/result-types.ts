@@ -20,8 +20,6 @@ export interface ResultFields {
 export interface TypedJson {
   readonly json: string;
   readonly resultTypes?: { readonly js: Gaps };
-  /** Set if release 0.1.0 would have refused the value, so that its workers must not read the JSON. */
-  readonly typesRequired?: boolean;
 }
 
 /** Returns a copy with memory of its own, because a small `Buffer` is a view of a shared pool. */
@@ -59,7 +57,6 @@ const RESTORERS = new Map<string, (json: never) => unknown>([
  */
 export function encodeTyped(value: unknown, onBase64?: (addedBytes: number) => void): TypedJson {
   let gaps: Gaps | undefined;
-  let typesRequired = false;
   let position = -1;
   const latest: Record<string, number> = {};
   // The entries of a map and the members of a set, in which a changed key would not be found.
@@ -67,7 +64,6 @@ export function encodeTyped(value: unknown, onBase64?: (addedBytes: number) => v
   const mark = (type: string, json: unknown): unknown => {
     ((gaps ??= {})[type] ??= []).push(position - (latest[type] ?? 0));
     latest[type] = position;
-    typesRequired ||= type !== 'Date';
     return json;
   };
   const convert = (holder: unknown, given: unknown, serialized: unknown): unknown => {
@@ -96,7 +92,7 @@ export function encodeTyped(value: unknown, onBase64?: (addedBytes: number) => v
     return mark(tag, items);
   };
   const json = encodeJson('result', value, { refusesBuffers: true, convert });
-  return gaps === undefined ? { json } : { json, resultTypes: { js: gaps }, typesRequired };
+  return gaps === undefined ? { json } : { json, resultTypes: { js: gaps } };
 }
 
 /** Returns the value that a parsed result stands for. The parsed result stays unchanged. */
@@ -129,7 +125,7 @@ export function withRestoredResult<Fields extends ResultFields>(
   { isRawJson }: { readonly isRawJson: boolean },
 ): Fields {
   if (fields.resultTypes === undefined) return fields;
-  // Beside types, `droppedResult` only serves to stop the SDKs of release 0.1.0.
+  // A node of release 0.2.0 can send a meaningless `droppedResult` beside the types.
   const { resultTypes: _types, droppedResult: _dropped, ...rest } = fields;
   return { ...rest, result: isRawJson ? fields.result : restoreTypes(fields) } as Fields;
 }

@@ -16,7 +16,7 @@ const BATCH_CHARS_MAX = 256 * 1024;
 /** A batch has the deadline of its first call. The other calls' deadlines can differ by this fraction of the timeout. */
 const DEADLINE_TOLERANCE = 0.01;
 
-/** How long to send no batches after one was refused, as by a cluster that has not been upgraded yet. */
+/** How long to send no batches after one was refused, as by a proxy that does not route the endpoint. */
 const REFUSED_MS = 60_000;
 
 /** One call of `flows.publish()`. */

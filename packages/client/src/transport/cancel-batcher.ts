@@ -98,7 +98,7 @@ export class CancelBatcher {
       ({ cancelled } = (await this.#api.call(request, scope)).body);
     } catch (error) {
       if (!(error instanceof RrmqError) || scope.end !== undefined) throw error;
-      // An older node or a proxy may lack the endpoint.
+      // A proxy may not route the endpoint.
       if (error.status !== undefined && error.code !== 'unknown-topic')
         this.#refusedUntilMs = performance.now() + REFUSED_MS;
     }

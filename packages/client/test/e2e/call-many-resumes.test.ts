@@ -164,3 +164,30 @@ describe('a resumed job.callMany', () => {
     expect(downloads).toEqual(['rows', 'rows']);
   });
 });
+
+it('a fan-out that release 0.1.0 has recorded without digests matches by position', async () => {
+  const post = async (path: string, body: object): Promise<unknown> => {
+    const response = await fetch(`${queue.url}/v1/topics/parents/${path}`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify(body),
+    });
+    expect(response.status).toBe(200);
+    return response.json();
+  };
+  const parents = client.topic('parents');
+  const { id } = await parents.publish(null);
+  const { messages } = (await post('receive', { max: 1 })) as { messages: { token: string }[] };
+  const token = messages[0]?.token;
+  const plan = { topic: 'children', total: 3 };
+  await post('steps', {
+    token,
+    steps: [{ name: 'pages', kind: 'calls', children: plan, after: 0 }],
+    addChildren: { name: 'pages', topic: 'children', from: 0, messages: [{ body: 'old' }] },
+  });
+  await post('settle', { release: [token] });
+
+  answer(({ body }) => body);
+  parents.consume((job) => job.callMany('pages', 'children', ['a', 'b', 'c']), quiet);
+  expect(await parents.waitFor(id, WAIT)).toEqual(['old', 'b', 'c']);
+});

@@ -129,13 +129,13 @@ describe('concurrent flows', () => {
     expect(await admin.jobs.count({ topic })).toMatchObject({ count: 250 });
   });
 
-  it('go alone if the cluster refuses batches', async () => {
+  it('go alone if a proxy refuses batches', async () => {
     const intercept = proxy.intercept;
     let refused = 0;
     proxy.intercept = async (exchange) => {
       if (exchange.path !== '/v1/flows/batch') return intercept(exchange);
       refused += 1;
-      return problem(exchange.response, 'member-outdated');
+      return problem(exchange.response, 'forbidden');
     };
     await Promise.all([publish(0), publish(1)]);
     await Promise.all([publish(2), publish(3)]);

@@ -56,7 +56,6 @@ describe('the types of a result', () => {
     expect(encodeTyped([undefined, AT, AT])).toEqual({
       json: JSON.stringify([null, AT, AT]),
       resultTypes: { js: { Date: [2, 1] } },
-      typesRequired: false,
     });
   });
 

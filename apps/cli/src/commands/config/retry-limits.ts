@@ -1,6 +1,5 @@
 // A task runs once unless its topic sets `maxFailures`, so a file that names the usual value differs from one that omits it.
 import type { TopicInfo } from '@rrmq/client';
-import { TOPIC_SETTINGS } from '@rrmq/contract/internal';
 import type { Fields, Resource } from './resources.ts';
 
 /** Returns the settings of a topic without the retry limits that are only defaults. */
@@ -13,7 +12,6 @@ export function declaredSettings({ settings, explicitLimits }: TopicInfo): objec
 /** Hides a `maxFailures` that the cluster keeps if the file omits it, because the topic is older than the record of its source. */
 export function withComparableLimit(before: Resource, after: Fields): Resource {
   if (before.info?.explicitLimits !== undefined || 'maxFailures' in after) return before;
-  const { maxFailures, ...fields } = before.fields;
-  // A node of an earlier release reports no source for any value, and resets the others.
-  return maxFailures === TOPIC_SETTINGS.maxFailures.default ? { ...before, fields } : before;
+  const { maxFailures: _kept, ...fields } = before.fields;
+  return { ...before, fields };
 }

@@ -206,12 +206,7 @@ class ConsumerLeases:
             self.costs.discard(delivery)
             cost = delivery.cost
         transport, body = self._parts.transport, encode({"costs": [{"token": delivery.token, "cost": cost}]})
-        try:
-            await transport.request(topic_path(self._topic, "settle"), body, headers=transport.worker_header)
-        except RrmqError as error:
-            if error.code not in ("member-outdated", "invalid-body"):
-                raise
-            log.warning("The cost of job %s in %r was not stored: %s", delivery.id, self._topic, error)
+        await transport.request(topic_path(self._topic, "settle"), body, headers=transport.worker_header)
         with self._lock:
             # The next lease would be charged for it again.
             if delivery.cost is cost:

@@ -101,7 +101,7 @@ class TopicWatcher:
                 self._has_warned = True
                 log.warning(
                     "POST /v1/ready failed, so empty topics take turns for the shared slots. "
-                    "Upgrade the nodes, or let your proxy pass this request: %s",
+                    "Let your proxy pass this request: %s",
                     error,
                 )
             return dict.fromkeys(range(len(sent)), 1)

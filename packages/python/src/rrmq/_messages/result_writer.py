@@ -28,7 +28,6 @@ from .._common.contract import (
     JSON_DEPTH_MAX,
     LARGE_RESULT_BYTES_MAX,
     REASON_BYTES_MAX,
-    RESULT_BYTES_MAX,
     TYPED_RESULT_BYTES_MAX,
 )
 from .._common.json import JSON_SCALARS, Json, check_depth, is_plain
@@ -88,11 +87,6 @@ class EncodedResult(NamedTuple):
     def drop(error: Exception) -> "EncodedResult":
         """Returns what a step records in place of a result that cannot be stored."""
         return EncodedResult(fields={"droppedResult": {"reason": str(error)[: REASON_BYTES_MAX // 4]}})
-
-    @property
-    def may_be_newer(self) -> bool:
-        """Whether the result may need the cluster feature `typedResults` or `bodySizedResults`."""
-        return bool(self.fields) or len(self.data) > RESULT_BYTES_MAX
 
     def add_to(self, item: bytes) -> bytes:
         """Adds the result to an encoded ack or step update."""
@@ -168,8 +162,6 @@ def _is_form_of(value: object, form: object) -> bool:
 class _Writer:
     def __init__(self) -> None:
         self.gaps: dict[str, list[int]] = defaultdict(list)
-        # Whether release 0.1.0 would have refused the value, so that its workers must not read the JSON.
-        self.is_required = False
         # How much longer the JSON of the binary values is than their bytes.
         self.added_bytes = 0
         self._position = 0
@@ -197,16 +189,16 @@ class _Writer:
             self._take(_name_sequence(value))
             return [self.convert(each) for each in value]
         if isinstance(value, set | frozenset):
-            self._require("set" if isinstance(value, set) else "frozenset")
+            self._take("set" if isinstance(value, set) else "frozenset")
             return [self.convert(each) for each in value]
         if isinstance(value, bytes | bytearray | memoryview):
-            self._require("bytearray" if isinstance(value, bytearray) else "bytes")
+            self._take("bytearray" if isinstance(value, bytearray) else "bytes")
             data = bytes(value)
             text = base64.b64encode(data).decode()
             self.added_bytes += len(text) + len('""') - len(data)
             return text
         if isinstance(value, timedelta):
-            self._require("timedelta")
+            self._take("timedelta")
             return _format_duration(value)
         if (
             dataclasses.is_dataclass(kind)
@@ -305,7 +297,7 @@ class _Writer:
         # JSON would merge keys such as 1 and "1".
         if all(map(_is_json_key, value)) and len(set(map(_to_key, value))) == len(value):
             return self._convert_object(value, None)
-        self._require("dict")
+        self._take("dict")
         return [self.convert([key, each]) for key, each in value.items()]
 
     def _convert_object(self, items: Mapping[Any, Any], name: str | None) -> Json:
@@ -321,10 +313,6 @@ class _Writer:
             self.convert(key)
             form[key] = self.convert(each)
         return form
-
-    def _require(self, name: str) -> None:
-        self.is_required = True
-        self._take(name)
 
     def _take(self, name: str | None) -> None:
         """Takes the next number, and marks it with a type."""
@@ -382,6 +370,4 @@ def encode_result(value: object, form: object = ...) -> EncodedResult:
     types = {"python": dict(writer.gaps)}
     if len(data) + len(to_json(types)) > TYPED_RESULT_BYTES_MAX:
         raise ValueError("The value has too many parts whose types must be recorded.")
-    return EncodedResult(
-        data, {"resultTypes": types, **({"typesRequired": True} if writer.is_required else {})}
-    )
+    return EncodedResult(data, {"resultTypes": types})

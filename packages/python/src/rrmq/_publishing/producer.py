@@ -165,7 +165,7 @@ class BaseTopic(Generic[Body, Result]):
     def _read_outcome(self, id: str, message: Json) -> Json:
         if message["state"] == "dead":
             raise JobFailed(self.name, id, describe_death(message), message.get("failure"))
-        # Beside a result, `droppedResult` only serves to stop the SDKs of release 0.1.0.
+        # A node of release 0.2.0 can send a meaningless `droppedResult` beside a result.
         if "result" not in message and (dropped := message.get("droppedResult")):
             self._report_dropped(id, dropped)
         return message

@@ -137,7 +137,7 @@ def _parse_status(fields: Json, codec: TopicCodec) -> JobStatus[Any]:
         children=parse_child_counts(fields),
         steps=fields["steps"],
         result=read_result(fields, codec.result, list_task_functions(codec.name)) if has_result else None,
-        # Beside a result, `droppedResult` only serves to stop the SDKs of release 0.1.0.
+        # A node of release 0.2.0 can send a meaningless `droppedResult` beside a result.
         dropped_result=None if has_result else fields.get("droppedResult", {}).get("reason"),
         truncated=fields.get("truncated", False),
         partial=fields.get("partial", False),
