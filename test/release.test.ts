@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { FEATURES } from '../packages/contract/src/features/features.ts';
+import { VERSION_MAX } from '../packages/contract/src/features/features.ts';
 
 const root = fileURLToPath(new URL('..', import.meta.url));
 const FOLDERS = ['packages', 'apps']
@@ -28,8 +28,7 @@ const PYPROJECT = 'packages/python/pyproject.toml';
 const SERVER_PYPROJECT = 'packages/python/server/pyproject.toml';
 const FEATURE_TABLE = 'packages/contract/src/features/features.ts';
 const RECORDINGS = 'packages/queue/test/recorded-logs';
-const CLUSTER_VERSION = Math.max(...Object.values(FEATURES));
-const RECORDING = `${RECORDINGS}/version-${CLUSTER_VERSION}.json.br`;
+const RECORDING = `${RECORDINGS}/version-${VERSION_MAX}.json.br`;
 const MANIFESTS = ['.', ...FOLDERS].map((folder) => `${folder}/package.json`);
 const PAGES = [
   'docs/getting-started/install.md',
@@ -206,7 +205,7 @@ describe('a release', () => {
     git('commit', '--quiet', '--message', 'Open a cluster version');
     expect(release('90.0.0')).toMatchObject({
       status: 1,
-      stderr: expect.stringContaining(`Cluster version ${CLUSTER_VERSION} is still open`),
+      stderr: expect.stringContaining(`Cluster version ${VERSION_MAX} is still open`),
     });
     expect([git('status', '--porcelain'), git('tag')]).toEqual(['', '']);
     expect(release('90.0.0', '--dry-run').status).toBe(0);

@@ -46,8 +46,7 @@ function isBefore(version, other) {
  */
 function ensureClusterVersionFrozen() {
   const table = readFileSync(join(root, 'packages/contract/src/features/features.ts'), 'utf8');
-  const versions = Array.from(table.matchAll(/^ {2}\w+: (\d+),$/gm), (row) => Number(row[1]));
-  const newest = Math.max(...versions);
+  const newest = /^export const VERSION_MAX\b.* = (\d+);$/m.exec(table)?.[1];
   if (existsSync(join(root, `packages/queue/test/recorded-logs/version-${newest}.json.br`))) return;
   throw new Error(
     `Cluster version ${newest} is still open. Record its logs first, as "Recorded logs" in docs/internals/testing.md describes.`,

@@ -42,7 +42,6 @@ const SELECTIONS: Readonly<Record<string, Selection>> = {
   },
   recordSteps: {
     paragraphs: [
-      'With `Prefer: steps=strict`',
       'A retrying `run` whose name starts with',
       'The `error.data.difference` of',
       'The bulk action `accept`',

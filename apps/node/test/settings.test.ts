@@ -83,16 +83,16 @@ describe('settings', () => {
 
   it.each(['latest', '-1', '999'])('the held version %s is rejected', (holdVersion) => {
     const { message } = failureOf({ flags: { holdVersion } });
-    expect(message).toMatch(/--hold-version: expected "current" or a version from 27 to \d+\.$/);
+    expect(message).toMatch(/--hold-version: expected "current" or a version from 28 to \d+\.$/);
   });
 
   it.each<Partial<SettingSources>>([
     { flags: { holdVersion: '26' } },
     { environment: { RRMQ_HOLD_VERSION: '3' } },
     { file: { holdVersion: 24 } },
-  ])('a hold below version 27 is rejected with advice in %j', (sources) => {
+  ])('a hold below version 28 is rejected with advice in %j', (sources) => {
     expect(failureOf(sources)).toMatchObject({
-      message: expect.stringMatching(/below cluster version 27\. Run "rrmq cluster finalize"/),
+      message: expect.stringMatching(/below cluster version 28\. Run "rrmq cluster finalize"/),
       exitCode: 2,
     });
   });

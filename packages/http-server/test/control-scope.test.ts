@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import { type V1EndpointName, v1Endpoints } from '@rrmq/contract';
-import { FEATURES } from '@rrmq/contract/features';
 import { CALL, JOB, JobCalls, RUN } from './support/job-calls.ts';
 import type { NodeUnderTest } from './support/node-under-test.ts';
 import { sampleRequests } from './support/sample-requests.ts';
@@ -255,12 +254,6 @@ describe('a token with the control scope', () => {
 describe('creating a token with the control scope', () => {
   const create = (t: JobCalls, scope: string) =>
     t.send('POST', 'tokens', { name: 'web', scopes: ['publish:orders', scope] });
-
-  it('waits until no member can have an older release', async () => {
-    await using t = await JobCalls.start({}, {}, FEATURES.controlScope - 1);
-    expect(await create(t, 'control:orders')).toMatchObject({ code: 'member-outdated' });
-    expect(await create(t, 'manage:orders')).toHaveProperty('token');
-  });
 
   it.each(['control', 'control:', 'control*', 'controls', 'manage*'])(
     'refuses "%s"',

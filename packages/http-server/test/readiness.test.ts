@@ -85,10 +85,10 @@ describe('/readyz?verbose', () => {
 
 describe('a node below the lowest served version', () => {
   const ADVICE =
-    'This node does not serve until it reaches cluster version 27. If "rrmq cluster status" shows a lower version, roll this node back to release 0.1.0, run "rrmq cluster finalize", and upgrade it again. Or make it the leader with "rrmq cluster transfer --to ID", which raises the version permanently.';
+    'This node does not serve until it reaches cluster version 28. If "rrmq cluster status" shows a lower version, roll this node back to release 0.2.0, run "rrmq cluster finalize", and upgrade it again. Or make it the leader with "rrmq cluster transfer --to ID", which raises the version permanently.';
 
   async function startAt21() {
-    const group = await TestGroup.start(21, 27);
+    const group = await TestGroup.start(21, 28);
     const queue = group.machine;
     const serving = createServingGroup(group, queue, new NodeTimers());
     const node = await startNode({}, { group: serving, admin: group, queue });
@@ -97,12 +97,12 @@ describe('a node below the lowest served version', () => {
       group,
       raise: () =>
         new Promise((resolve) => {
-          group.propose(encodeCommand({ kind: 'raise-version', version: 27 }), resolve);
+          group.propose(encodeCommand({ kind: 'raise-version', version: 28 }), resolve);
         }),
       /** Makes node 2 the leader, with an optional hold. */
       follow(held?: number) {
         group.overrides = { role: 'follower', leader: group.status().members[1] };
-        const members = [{ id: nodeId(2), offer: { supported: 27, held } }];
+        const members = [{ id: nodeId(2), offer: { supported: 28, held } }];
         group.gaugeOverrides = { versions: { current: 21, members } };
       },
       [Symbol.asyncDispose]: () => node[Symbol.asyncDispose](),

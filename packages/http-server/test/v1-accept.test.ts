@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import { v1Endpoints } from '@rrmq/contract';
-import { FEATURES } from '@rrmq/contract/features';
 import type { BulkStep, StepDifferenceReport } from '@rrmq/contract/internal';
 import { CALL, JOB, JobCalls, type Json, RUN, SIGNAL } from './support/job-calls.ts';
 import { until } from './support/node-under-test.ts';
@@ -515,14 +514,5 @@ describe('a request to accept changes', () => {
     await t.record(await t.lease(), [next], SUSPEND);
     expect(await repeat()).toEqual(first);
     expect(await t.state(JOB)).toBe('waiting');
-  });
-
-  it('is refused until the upgrade is finalized', async () => {
-    await using t = await JobCalls.start({}, {}, FEATURES.acceptedChanges - 1);
-    await suspend(t);
-    for (const path of ['topics/orders/bulk', 'topics/orders/bulk?dryRun=true', 'bulk'])
-      expect(await send(t, {}, path)).toMatchObject({ code: 'member-outdated' });
-    await t.node.group.run({ kind: 'raise-version', version: FEATURES.acceptedChanges });
-    expect(await accept(t)).toBe(1);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { FEATURES } from '@rrmq/contract/features';
+import { FEATURES, VERSION_MAX } from '@rrmq/contract/features';
 import { CALL, JOB, JobCalls, type Json } from './support/job-calls.ts';
 import { settle } from './support/job-families.ts';
 import { leaseNew, readField } from './support/step-calls.ts';
@@ -40,6 +40,8 @@ async function failChild(t: JobCalls, updates: readonly object[], action: string
   await t.fail('mails');
   await react(t, token, updates, action);
 }
+
+const raise = (t: JobCalls) => t.node.group.run({ kind: 'raise-version', version: VERSION_MAX });
 
 const countDead = (t: JobCalls, topic: string): number | undefined =>
   t.node.group.machine.stats(topic)?.dead;
@@ -87,18 +89,13 @@ describe.each(ANSWERS)('a parent that %s', (_, updates, action, diedOfChild) => 
     expect(included).toEqual({ changed: 1 });
   });
 
-  it('keeps its child from a redrive by ID before the cluster has the feature', async () => {
+  it('keeps its child from a redrive if it did so before the cluster had the feature', async () => {
     await using t = await JobCalls.start({}, {}, FEATURES.answeredFailures - 1);
-    await failChild(t, updates, action);
-    for (const [path, body] of WAYS.slice(2))
+    const unmarked = updates.map((update) => ({ ...update, answered: undefined }));
+    await failChild(t, unmarked, action);
+    await raise(t);
+    for (const [path, body] of WAYS)
       expect(await redrive(t, `topics/mails/${path}`, body)).toMatchObject({ answered: CHILD });
-    for (const query of ['', '?dryRun=true'])
-      expect(await t.send('POST', `topics/mails/dead/redrive${query}`, {})).toMatchObject({
-        code: 'member-outdated',
-        detail: expect.stringContaining('with a filter'),
-      });
-    await t.node.group.run({ kind: 'raise-version', version: FEATURES.answeredFailures });
-    expect(await redrive(t, 'topics/mails/dead/redrive', {})).toMatchObject({ answered: CHILD });
     expect(countDead(t, 'mails')).toBe(1);
   });
 });
@@ -125,12 +122,13 @@ describe('a redrive', () => {
   });
 
   it.each([FEATURES.answeredFailures - 1, FEATURES.answeredFailures])(
-    'skips a sibling that died after the answer, and its parent, at version %i',
+    'skips a sibling that died after the answer, and its parent, from data of version %i',
     async (version) => {
       await using t = await JobCalls.start({}, {}, version);
       await failChild(t, [{ ...CALL, name: 'other' }, CAUGHT, REFUND], 'reject');
       await t.fail('mails');
       await t.advance(10);
+      await raise(t);
       const found = [];
       for (const topic of ['orders', 'mails'])
         found.push(await redrive(t, `topics/${topic}/bulk`, REDRIVE));

@@ -266,12 +266,11 @@ describe('the settings for failed jobs', () => {
     [{}, { maxCrashes: 3 }, true],
     [{}, {}, undefined],
   ])(
-    'tell a worker whether an unreported crash counts, for the topic %j and the job %j',
+    'decide whether an unreported crash counts, for the topic %j and the job %j',
     async (settings, options, counts) => {
       await using t = await JobCalls.start(settings);
       await t.publish(options);
-      const received = await t.ok('POST', `${ORDERS}/receive`, {}, { Prefer: 'fetch=ahead' });
-      expect(received['countsUnreportedCrashes']).toBe(counts);
+      await t.ok('POST', `${ORDERS}/receive`, {}, { Prefer: 'fetch=ahead' });
       await t.advance(60_000);
       expect((await t.get(JOB))['crashes']).toBe(counts && 1);
     },

@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import { LARGE_RESULT_BYTES_MAX, TYPED_RESULT_BYTES_MAX } from '@rrmq/contract';
-import { FEATURES } from '@rrmq/contract/features';
 import { CALL, JOB, JobCalls, RUN } from './support/job-calls.ts';
 import {
   LARGEST_RESULT as result,
@@ -42,16 +41,6 @@ describe('large results', () => {
     await t.record(token, [typed]);
     const [step] = (await listSteps(t)).steps;
     expect([step?.result === typed.result, step?.resultTypes]).toEqual([true, 1]);
-  });
-
-  it('need a newer cluster above 1 MiB', async () => {
-    await using t = await JobCalls.start({}, {}, FEATURES.bodySizedResults - 1);
-    const token = await leaseNew(t);
-    const larger = 'x'.repeat(2 ** 20 - 1);
-    expect([
-      await t.record(token, [{ ...RUN, result: larger }]),
-      await t.send('POST', 'topics/orders/ack', { tokens: [token], result: larger }),
-    ]).toMatchObject([{ code: 'member-outdated' }, { code: 'body-too-large' }]);
   });
 
   it('of many jobs are spread over several responses', async () => {

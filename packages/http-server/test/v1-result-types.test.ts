@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { FEATURES } from '@rrmq/contract/features';
+import { parseLeaseToken } from '../src/calls/consuming/settlements.ts';
 import { JOB, JobCalls } from './support/job-calls.ts';
 import { leaseNew, listSteps } from './support/step-calls.ts';
 
@@ -28,7 +29,7 @@ describe('the types of a result', () => {
     });
   });
 
-  it('stop an earlier SDK only if they are required, as a step without a value does', async () => {
+  it('are listed with a step, and the flag that the SDKs of release 0.2.0 send has no effect', async () => {
     await using t = await JobCalls.start();
     const token = await leaseNew(t);
     const results = [TYPED, REQUIRED, DROPPED];
@@ -38,22 +39,35 @@ describe('the types of a result', () => {
     );
     const { steps } = (await listSteps(t)) as { steps: Record<string, unknown>[] };
     expect(steps).toMatchObject([TYPED, TYPED, { ...DROPPED, phase: 'completed' }]);
-    expect(steps.map((each) => each['resultDropped'])).toEqual([undefined, true, true]);
+    expect(steps.filter((each) => 'resultDropped' in each)).toEqual([]);
     await t.settle('ack', token, REQUIRED);
-    expect(await t.get(JOB)).toMatchObject({ ...TYPED, droppedResult: {} });
+    const job = await t.get(JOB);
+    expect(job).toMatchObject(TYPED);
+    expect(job).not.toHaveProperty('droppedResult');
   });
 
-  it('must be accepted by the reader of a dependency if they are required', async () => {
-    await using t = await JobCalls.start();
-    const steps = [
-      { name: 'a', topic: 'mails', body: 1 },
-      { name: 'b', topic: 'orders', body: 2, after: ['a'] },
-    ];
-    await t.ok('POST', 'flows', { messages: steps });
-    await t.settle('ack', await t.lease('mails'), REQUIRED, 'mails');
-    expect(await t.get(`${JOB}/dependencies`)).toMatchObject({ code: 'invalid-parameter' });
-    expect(await t.get(`${JOB}/dependencies?types=true`)).toMatchObject({ dependencies: [TYPED] });
-  });
+  it.each(['', '?types=true'])(
+    'reach a dependent step from the form that release 0.2.0 has stored, with the query "%s"',
+    async (query) => {
+      await using t = await JobCalls.start();
+      const steps = [
+        { name: 'a', topic: 'mails', body: 1 },
+        { name: 'b', topic: 'orders', body: 2, after: ['a'] },
+      ];
+      await t.ok('POST', 'flows', { messages: steps });
+      const result = Buffer.from(
+        `$${JSON.stringify(TYPED.resultTypes)}\0${JSON.stringify(TYPED.result)}`,
+      );
+      const ack = { action: 'ack', ...parseLeaseToken(await t.lease('mails')), result } as const;
+      await t.node.group.run({ kind: 'settle', topic: 'mails', settle: [ack] });
+      await t.advance(0);
+      const { dependencies } = (await t.get(`${JOB}/dependencies${query}`)) as {
+        dependencies: object[];
+      };
+      expect(dependencies).toMatchObject([TYPED]);
+      expect(dependencies[0]).not.toHaveProperty('droppedResult');
+    },
+  );
 
   it.each([TYPED, DROPPED])('need a newer cluster: %j', async (fields) => {
     await using t = await JobCalls.start({}, {}, FEATURES.typedResults - 1);

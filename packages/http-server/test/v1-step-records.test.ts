@@ -52,11 +52,11 @@ describe('a step', () => {
     expect(refusal).toMatchObject({ code: 'member-outdated' });
   });
 
-  it('shows that it is strict', async () => {
+  it('is recorded with the preference that the SDKs of release 0.2.0 send', async () => {
     await using t = await JobCalls.start();
     const body = { token: await leaseNew(t), steps: [{ ...RUN, after: 0 }] };
     await t.ok('POST', 'topics/orders/steps', body, { Prefer: 'steps=strict' });
-    expect(await listSteps(t)).toMatchObject({ steps: [{ strict: true }] });
+    expect(await listSteps(t)).toMatchObject({ steps: [{ phase: 'completed' }] });
   });
 
   it('shows its guard, which needs a newer cluster', async () => {

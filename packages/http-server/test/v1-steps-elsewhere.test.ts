@@ -23,7 +23,7 @@ async function visit(t: JobCalls, topic: string, steps: readonly object[] = []):
 
 async function start(step: object, settings: object, version: number): Promise<JobCalls> {
   const t = await JobCalls.start(settings, {}, version);
-  await t.ok('PUT', 'topics/repairs', {});
+  await t.node.group.run({ kind: 'create-topic', topic: 'repairs' });
   const token = await leaseNew(t);
   await t.record(token, [step]);
   await t.settle('reject', token);

@@ -70,8 +70,7 @@ describe('a topic of tasks', () => {
 
   it('keeps the ten attempts of an earlier cluster version until a patch resets them', async () => {
     await using t = await JobCalls.start({}, {}, FEATURES.taskDefaults - 1);
-    await t.ok('PUT', 'topics/new', {});
-    await receiveTasks(t);
+    await t.node.group.run({ kind: 'create-topic', topic: 'new' });
     await t.node.group.run({ kind: 'raise-version', version: VERSION_MAX });
     await receiveTasks(t);
     await t.ok('PUT', 'topics/new', {}, REPLACE);

@@ -9,12 +9,10 @@ import {
   FEATURES,
   type Feature,
   UNRECORDED_VERSION_MAX,
+  VERSION_MAX,
   type Versioned,
   has,
 } from '@rrmq/contract/features';
-
-/** The newest version that this release supports. */
-export const VERSION_MAX: number = Math.max(...Object.values(FEATURES));
 
 export const hasAllFeatures = ({ version }: Versioned): boolean => version >= VERSION_MAX;
 

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
-import { VERSION_MAX } from '@rrmq/queue';
+import { FEATURES, VERSION_MAX } from '@rrmq/contract/features';
 import { differencesFrom } from '@rrmq/queue/testing';
 import { FROZEN_VERSION_MAX, VERSIONS, fileOf, readRecording } from './support/recordings.ts';
 
@@ -10,6 +10,10 @@ const SAMPLE_EVERY = 20;
 it('at most one cluster version is open, and it has no recording', () => {
   expect([FROZEN_VERSION_MAX, FROZEN_VERSION_MAX + 1]).toContain(VERSION_MAX);
   expect(existsSync(fileOf(FROZEN_VERSION_MAX + 1))).toBe(false);
+});
+
+it('every feature belongs to a supported cluster version', () => {
+  expect(Math.max(...Object.values(FEATURES))).toBeLessThanOrEqual(VERSION_MAX);
 });
 
 it.each(VERSIONS)(

@@ -1,10 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, expect, it } from '@jest/globals';
-import { type Command, type QueueMachine, encodeCommand } from '@rrmq/queue';
+import { type Command, type QueueMachine, VERSION_MAX, encodeCommand } from '@rrmq/queue';
 import { withoutLocalFields } from '@rrmq/queue/testing';
 import { logIndex, logTime } from '@rrmq/raft';
 import { MESSAGES_PER_SLICE } from '../src/lifecycle/slices.ts';
-import { VERSION_MAX } from '../src/versions.ts';
 import { findViolations } from './checks/invariants.ts';
 import {
   chunksOf,

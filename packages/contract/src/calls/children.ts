@@ -23,7 +23,7 @@ const childSchema = object({
   ...resultDetailFields,
   resultDropped: [
     onlyTrue,
-    `Present if the child has completed, but the results of its step would have exceeded ${CHILD_RESULTS_BYTES_MAX} bytes. It then counts as failed. It also accompanies \`droppedResult\`, so that the SDKs of release 0.1.0 stop.`,
+    `Present if the child has completed, but the results of its step would have exceeded ${CHILD_RESULTS_BYTES_MAX} bytes. It then counts as failed.`,
   ],
   reason: [anyString.exactOptional(), 'Why the child failed.'],
   failure: listedFailureField,

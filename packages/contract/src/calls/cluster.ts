@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { FEATURES } from '../features/features.ts';
+import { FEATURES, VERSION_MAX } from '../features/features.ts';
 import type { V1Endpoint } from '../http/endpoint.ts';
 import { anyBoolean, anyString, integer, object, strictObject } from '../schemas/fields.ts';
 
@@ -225,8 +225,7 @@ export type MemberAdded = z.infer<typeof memberAddedSchema>;
 /** The response to a leadership transfer. */
 const leadershipSchema = object({ leader: [integer, 'Member ID of the new leader.'] });
 
-const NEWEST_VERSION: number = Math.max(...Object.values(FEATURES));
-const exampleVersion = { current: NEWEST_VERSION, newest: NEWEST_VERSION, state: 'complete' };
+const exampleVersion = { current: VERSION_MAX, newest: VERSION_MAX, state: 'complete' };
 
 const exampleMembers = [1, 2, 3].map((id) => ({
   id,
@@ -235,7 +234,7 @@ const exampleMembers = [1, 2, 3].map((id) => ({
   role: 'voter',
   isLeader: id === 1,
   hasRun: true,
-  supportedVersion: NEWEST_VERSION,
+  supportedVersion: VERSION_MAX,
   ...(id === 1
     ? {}
     : { state: 'replicate', match: 30, lagEntries: 0, lagMs: 0, live: true, room: true }),

@@ -532,7 +532,7 @@ export const messageEndpoints = {
     title: 'Redrive dead letters',
     summary: 'Republishes messages from the dead-letter queue.',
     notes:
-      'The messages go to the end of the topic, and keep their IDs. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. Without `ids`, skipping the jobs that `answered` counts needs cluster version 28. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
+      'The messages go to the end of the topic, and keep their IDs. A large redrive continues in the background, and the `redrive` field of the topic shows the progress of the redrive. A flow step is skipped while one of its dependencies has not completed. To redrive by time, reason, key or attribute, use the [bulk endpoint](#delete-reject-or-redrive-messages-in-bulk).\n\nIn a dry run, `moved` counts the messages that the whole redrive would move, and `remaining` counts those that would wait because the target is paused or full. A dry run examines dead letters for up to two seconds, and assumes that the rest are neither blocked nor too large.',
     access: 'control',
     answeredBy: 'leader',
     parameters: ['dryRun', 'idempotencyKey', 'timeoutMs'],

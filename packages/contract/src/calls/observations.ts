@@ -168,7 +168,6 @@ const clusterProblemSchema = object({
           ]),
           '`fix` removes the cause, `recover` follows it, and `raise-threshold` applies if the state is intended. `outage-start` explains `jobs.since`. `missed-start` and `review-earlier` warn that jobs of the outage may have died before that time. Later releases can add codes.',
         ],
-        // The SDK of release 0.1.0 refuses a list with an unknown `code`, but ignores this field.
         remark: [
           z.enum(['other-errors', 'topic-deleted']).exactOptional(),
           '`other-errors` says that `jobs` leaves out or includes deaths with other errors. `topic-deleted` marks an ended problem whose topic is gone. Later releases can add remarks.',

@@ -22,7 +22,7 @@ export const newResultTypeFields = {
   ],
   typesRequired: [
     z.literal(true, 'must be true').exactOptional(),
-    'Makes the SDKs of release 0.1.0 stop at this result, because they would misread its JSON. It is ignored without `resultTypes`.',
+    'Has no effect. The SDKs of release 0.2.0 send it.',
   ],
 } as const;
 
@@ -34,6 +34,6 @@ export const resultDetailFields = {
   ],
   droppedResult: [
     object(droppedResultFields).exactOptional(),
-    'Replaces a result that could not be stored. It also accompanies a `result` that was sent with `typesRequired`, and can then be ignored.',
+    'Replaces a result that could not be stored.',
   ],
 } as const;

@@ -208,7 +208,7 @@ export const stepUpdateSchema = strictObject({
   ],
   answered: [
     onlyTrue,
-    'Reports that the handler made another call before the `error` of a `call` or `calls` escaped. A redrive then needs `includeAnswered`. The step keeps this mark. It is ignored below cluster version 28.',
+    'Reports that the handler made another call before the `error` of a `call` or `calls` escaped. A redrive then needs `includeAnswered`. The step keeps this mark.',
   ],
   unrelated: [
     z.literal(true, 'must be true').exactOptional(),
@@ -320,7 +320,10 @@ export const jobStepSchema = object({
   after: [integer.exactOptional(), AFTER],
   within: [anyString.exactOptional(), WITHIN],
   behind: [onlyTrue, `Present if ${BEHIND}`],
-  strict: [onlyTrue, 'Present if the call was recorded with `Prefer: steps=strict`.'],
+  strict: [
+    onlyTrue,
+    'Present on some steps that a release up to 0.2.0 has recorded. It has no effect.',
+  ],
   guarded: [z.enum(guards).exactOptional(), GUARDED],
   rank: [
     object({
@@ -404,7 +407,7 @@ export const jobStepSchema = object({
   ],
   resultDropped: [
     onlyTrue,
-    'Present if a child has completed, but its result did not fit into the total limit of its job or its `calls` step. It also accompanies `droppedResult`, so that the SDKs of release 0.1.0 stop.',
+    'Present if a child has completed, but its result did not fit into the total limit of its job or its `calls` step.',
   ],
 });
 export type JobStepBody = z.infer<typeof jobStepSchema>;

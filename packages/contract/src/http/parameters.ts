@@ -210,8 +210,7 @@ export const v1Parameters = {
     in: 'query',
     name: 'types',
     schema: trueOrFalse,
-    summary:
-      'Set it to `true` to accept results that were sent with `typesRequired`. Otherwise, such a result fails the request, so that the SDKs of release 0.1.0 do not misread it.',
+    summary: 'Has no effect. Nodes of release 0.2.0 need `true` to return results with some types.',
   },
   onlyFailed: {
     in: 'query',
@@ -547,7 +546,7 @@ export const v1Parameters = {
     name: headers.prefer,
     schema: anyString,
     summary:
-      '`return=minimal` (RFC 7240) requests a compact response that groups similar messages. In a receive, extend or resume request, `fetch=ahead` marks the messages as prefetched, so an expired lease does not count as a failure. In a receive request, `lane=<UUID>.<n>.<m>` marks request `n` of a series that is sent one at a time, where `m` is the last request whose response arrived, or 0. The leader releases the messages of a lost response, even if an earlier leader sent it. After a loss, send the next request of the series to the same topic. Add `lease=none` to report a lost response without asking for more messages. In a receive request or a lease check, `job-timeout=<ms>` says how long the worker lets a job run, so that the job is not reported as stuck before then. In a request that records steps, `steps=strict` marks the new steps as strict. In a publish request, `sequence=wait` lets a request that arrives early wait up to 250 ms for the previous `Producer-Sequence`. In a request that publishes or acks, `dead-duplicates=skip` skips and reports each message whose `dedupId` belongs to a dead letter, instead of failing.',
+      '`return=minimal` (RFC 7240) requests a compact response that groups similar messages. In a receive, extend or resume request, `fetch=ahead` marks the messages as prefetched, so an expired lease does not count as a failure. In a receive request, `lane=<UUID>.<n>.<m>` marks request `n` of a series that is sent one at a time, where `m` is the last request whose response arrived, or 0. The leader releases the messages of a lost response, even if an earlier leader sent it. After a loss, send the next request of the series to the same topic. Add `lease=none` to report a lost response without asking for more messages. In a receive request or a lease check, `job-timeout=<ms>` says how long the worker lets a job run, so that the job is not reported as stuck before then. In a publish request, `sequence=wait` lets a request that arrives early wait up to 250 ms for the previous `Producer-Sequence`. In a request that publishes or acks, `dead-duplicates=skip` skips and reports each message whose `dedupId` belongs to a dead letter, instead of failing.',
   },
 } as const satisfies Record<string, V1Parameter>;
 

@@ -15,7 +15,6 @@ import type { MaybeReply, Call } from '../request/call.ts';
 import type { RootHandlers } from '../request/handler-types.ts';
 import { confirm, propose, retrySoon, withTopic } from '../request/proposals.ts';
 import { commandError, receivingPaused } from '../request/queue-errors.ts';
-import { forClusterVersion } from './topics/retry-limits.ts';
 
 const SUCCESS = jsonReply(200, { success: true });
 const DUPLICATE = jsonReply(200, { success: true }, [headers.duplicate, 'true']);
@@ -43,10 +42,7 @@ const topicMissing = (topic: string): Reply =>
 export const rootCalls: RootHandlers = {
   createTopic(call, { topic }) {
     const { queue } = call.node;
-    const settings = forClusterVersion(queue, {
-      ...newTopicSettings,
-      maxFailuresSource: 'default',
-    });
+    const settings = { ...newTopicSettings, maxFailuresSource: 'default' } as const;
     const create = () =>
       propose(call, { kind: 'create-topic', topic, settings }, (result) =>
         done(call, result, topic),

@@ -12,7 +12,6 @@ import {
   isDroppedResult,
   isTypedResult,
   readResultTypes,
-  requiresTypes,
   toChildIndex,
   withoutResultTypes,
 } from '@rrmq/queue/internal';
@@ -52,28 +51,9 @@ export const findDescription = (
 export const withDescription = (object: string, description: string | undefined): string =>
   description === undefined ? object : `${object.slice(0, -1)},"description":${description}}`;
 
-/** The SDKs of release 0.1.0 stop at a dropped result, and show its reason. */
-export const TYPES_REQUIRED_REASON =
-  'The result has a type that only an SDK of release 0.2.0 or later can restore. Upgrade the SDK, and redrive any job that has died of this.';
-
-/** Returns the fields of a step or a child that stop the SDKs of release 0.1.0, if they would misread its result. */
-export function describeUnreadable(
-  result: Buffer | undefined,
-): { resultDropped: true; reason: string } | undefined {
-  if (requiresTypes(result)) return { resultDropped: true, reason: TYPES_REQUIRED_REASON };
-  if (!isDroppedResult(result)) return undefined;
-  const reason =
-    'It has completed without a value. An SDK of release 0.1.0 stops at such a step. If a job has died of that, upgrade the SDK and redrive the job.';
-  return { resultDropped: true, reason };
-}
-
-/** Serializes the properties that follow a result with types, each preceded by a comma. */
-export function typesText(stored: Buffer): string {
-  if (!isTypedResult(stored)) return '';
-  const text = `,"resultTypes":${readResultTypes(stored).toString()}`;
-  if (!requiresTypes(stored)) return text;
-  return text + fieldsText({ droppedResult: { reason: TYPES_REQUIRED_REASON } });
-}
+/** Serializes the types of a result, preceded by a comma. Returns nothing if the result has none. */
+export const typesText = (stored: Buffer): string =>
+  isTypedResult(stored) ? `,"resultTypes":${readResultTypes(stored).toString()}` : '';
 
 /** Serializes a property whose value is stored JSON, preceded by a comma. Returns nothing if there is no value. */
 export function storedText(name: 'result' | 'progress', json: Buffer | undefined): string {

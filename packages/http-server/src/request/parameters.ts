@@ -110,9 +110,6 @@ export const MINIMAL_APPLIED = [headers.preferenceApplied, 'return=minimal'];
 /** Returns whether the client is prefetching messages to process later. */
 export const isPrefetching = prefers('fetch', 'ahead');
 
-/** Returns whether the worker refuses calls that differ from the steps that it records. */
-export const wantsStrictSteps = prefers('steps', 'strict');
-
 /** Returns whether the client prefers to get all bodies as raw bytes, in batches of any content type. */
 export const wantsRawBodies = prefers('bodies', 'raw');
 

@@ -527,7 +527,6 @@ const special: Readonly<Partial<Record<V1EndpointName, Trials>>> = {
     },
   },
   createToken: {
-    'member-outdated': { prepare: outdated, body: { name: 'shop', scopes: ['control:orders'] } },
     restoring: { withoutTopic: true, prepare: restoring },
     'too-many-tokens': {
       prepare: async ({ group }) => {

@@ -99,7 +99,6 @@ function* addChildren(state: QueueState, topic: Topic, command: Decoded): Sliced
   if (typeof fitting === 'string') return { ...refused(fitting), topic: to };
   if (fitting.load.count > 0) yield* prepareTopic(state, target, fitting.load);
   flows.addTopics(flow, [to]);
-  flows.cancelledTopics.link(flow, topic.number, target.number);
   const inherit = inheritSchedule(state, topic, delivery.sequence);
   for (const [at, message] of remaining.slice(0, fitting.count).entries()) {
     const id = toChildId(found.id, published + at);

@@ -1,13 +1,12 @@
 // A restore is an outage for the schedules that it pauses. `ScheduleRunner` ignores paused schedules, so that their jobs
 // do not pile up during the review. The leader instead makes up one run when the restore ends, and one when it resumes.
-import { has } from '@rrmq/contract/features';
 import { commandEffect, encodeCommand } from '../commands/command.ts';
 import type { DueSchedule } from '../commands/schedules.ts';
 import type { TimedTaskOptions } from './log-time-alarm.ts';
 import { PLANS_MAX } from './schedule-runner.ts';
 import { findLaterTime, planRun } from './schedule-times.ts';
 
-type Leader = Pick<TimedTaskOptions<'schedules' | 'aheadMs' | 'version'>, 'group' | 'queue'>;
+type Leader = Pick<TimedTaskOptions<'schedules' | 'aheadMs'>, 'group' | 'queue'>;
 
 /**
  * Performs one overdue run of each named schedule that a restore has paused, and then calls `done`. If an entry fails,
@@ -16,7 +15,7 @@ type Leader = Pick<TimedTaskOptions<'schedules' | 'aheadMs' | 'version'>, 'group
 export function catchUpRestored(leader: Leader, names: readonly string[], done: () => void): void {
   const { group, queue } = leader;
   const logTime = group.logTime();
-  if (logTime === undefined || !has(queue, 'restoredRuns')) return done();
+  if (logTime === undefined) return done();
   const now = logTime - queue.aheadMs;
   const due: DueSchedule[] = [];
   let checked = 0;

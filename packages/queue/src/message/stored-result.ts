@@ -4,13 +4,15 @@
  *
  *     plain     | JSON |
  *     dropped   | "!" | JSON that explains why the result was dropped |
- *     typed     | "#", or "$" if the types are required | JSON of the types | u8 0 | JSON |
+ *     typed     | "#" | JSON of the types | u8 0 | JSON |
+ *
+ * Release 0.2.0 stores some typed results with the tag "$", which has the same meaning as "#".
  */
 import { LARGE_RESULT_BYTES_MAX } from '../limits.ts';
 
 const DROPPED_TAG = '!';
 const TYPED_TAG = '#';
-const REQUIRED_TYPES_TAG = '$';
+const FORMER_TYPED_TAG = '$';
 const SEPARATOR = 0;
 
 /** The number of bytes that a typed result has besides its two JSON texts. */
@@ -30,17 +32,11 @@ export const explainDroppedResult = (stored: Buffer): string =>
   stored.toString('utf8', DROPPED_TAG.length);
 
 /** Returns the stored form of a result with types. Only clusters with `typedResults` can read it. */
-export function encodeTypedResult(json: Buffer, types: Buffer, areTypesRequired: boolean): Buffer {
-  const tag = Buffer.from(areTypesRequired ? REQUIRED_TYPES_TAG : TYPED_TAG);
-  return Buffer.concat([tag, types, Buffer.of(SEPARATOR), json]);
-}
-
-/** Returns whether the JSON of a result would mislead a worker that ignores its types. */
-export const requiresTypes = (stored: Buffer | undefined): boolean =>
-  hasTag(stored, REQUIRED_TYPES_TAG);
+export const encodeTypedResult = (json: Buffer, types: Buffer): Buffer =>
+  Buffer.concat([Buffer.from(TYPED_TAG), types, Buffer.of(SEPARATOR), json]);
 
 export const isTypedResult = (stored: Buffer | undefined): boolean =>
-  hasTag(stored, TYPED_TAG) || requiresTypes(stored);
+  hasTag(stored, TYPED_TAG) || hasTag(stored, FORMER_TYPED_TAG);
 
 /** Returns whether only a cluster with `bodySizedResults` can read a result. */
 export const isBodySizedResult = (stored: { readonly length: number } | undefined): boolean =>

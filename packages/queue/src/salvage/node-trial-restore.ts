@@ -1,5 +1,6 @@
 import { mkdtemp } from 'node:fs/promises';
 import { join } from 'node:path';
+import { VERSION_MAX } from '@rrmq/contract/features';
 import { logIndex, logTime } from '@rrmq/raft';
 import { encodeCommand } from '../commands/command.ts';
 import { QueueMachine, type QueueMachineOptions } from '../queue-machine.ts';
@@ -7,7 +8,6 @@ import { readRecord } from '../state/persistence/records.ts';
 import { NodeStoreHost } from '../store/node-store-host.ts';
 import { STREAM_START, decodeChunk, readRecords } from '../store/snapshot-format.ts';
 import { VersionUnsupported } from '../store/store-map.ts';
-import { VERSION_MAX } from '../versions.ts';
 
 /** The shares of a memory budget that a restore uses. */
 interface TrialMemory {

@@ -1,4 +1,4 @@
-import { VERSION_MAX } from '../versions.ts';
+import { VERSION_MAX } from '@rrmq/contract/features';
 
 /** An ordered key-value store with no knowledge of messages. */
 export interface StoreMap extends StoreReader {

@@ -210,7 +210,7 @@ export interface DurableStep {
   readonly within?: string;
   /** Set if the handler first made this call while it had yet to repeat calls of an earlier run. */
   readonly behind?: true;
-  /** Set if the handler that made this call refuses calls that differ from the recorded steps. */
+  /** A mark that releases up to 0.2.0 have stored. No rule and no SDK reads it. */
   readonly strict?: true;
   /** Set if the handler has guarded this call as added, or has skipped it as removed. */
   readonly guarded?: StepGuard;

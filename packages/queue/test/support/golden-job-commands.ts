@@ -905,6 +905,9 @@ const version28: Row[] = [
   ],
 ];
 
+/** The commands and fields of cluster version 29. A row can change until `FROZEN_VERSION_MAX` reaches 29. */
+const version29: Row[] = [];
+
 /** The commands that each cluster version has introduced, from version 8 on. */
 export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> = {
   8: version8,
@@ -929,4 +932,5 @@ export const goldenCommandsByVersion: Readonly<Record<number, readonly Row[]>> =
   26: version26,
   27: version27,
   28: version28,
+  29: version29,
 };

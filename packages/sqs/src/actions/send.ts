@@ -150,7 +150,7 @@ export async function publishAll<Item extends { readonly message: NewMessage }, 
   const messages = all.map(({ message }) => message);
   // A FIFO topic that another API has created can lack `dedupStrict`, but the retries of an AWS SDK must still succeed.
   const isLenient = isFifo(topic) && context.queue.topic(topic)?.settings.dedupStrict !== true;
-  const trustsWindow = (isLenient && has(context.queue, 'deadDuplicates')) || undefined;
+  const trustsWindow = isLenient || undefined;
   const command = { kind: 'publish', topic, producer: undefined, messages, trustsWindow } as const;
   const { topicNumber, firstSequence, repeated } = await context.commit(command, 'published');
   let next = firstSequence;

@@ -1,6 +1,5 @@
 // Finds the dead letters that a redrive must skip, because it would undo a handler's answer to a failure.
 import type { Answering } from '@rrmq/contract';
-import { has } from '@rrmq/contract/features';
 import { type BulkBody, sumAnswered } from '@rrmq/contract/internal';
 import type { QueueView } from '@rrmq/queue';
 import type { AnswerCache, AnswerVerdict, PeekedMessage } from '@rrmq/queue/internal';
@@ -23,7 +22,7 @@ export function toSkipFlag(
   options: Options,
 ): { readonly skipAnswered?: true } {
   const isNeeded = skipsAnswered(options) && queue.relations.hasSteps(topic);
-  return isNeeded && has(queue, 'answeredFailures') ? { skipAnswered: true } : {};
+  return isNeeded ? { skipAnswered: true } : {};
 }
 
 export class AnsweredJobs {

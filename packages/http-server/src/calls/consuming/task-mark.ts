@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import type { MaybeReply, Call } from '../../request/call.ts';
 import { propose } from '../../request/proposals.ts';
 import { commandError } from '../../request/queue-errors.ts';
@@ -10,7 +9,7 @@ import { commandError } from '../../request/queue-errors.ts';
 export function afterMarkingTasks(call: Call, topic: string, then: () => MaybeReply): MaybeReply {
   const { queue } = call.node;
   const found = queue.topic(topic);
-  if (found === undefined || found.settings.runsTasks || !has(queue, 'taskDefaults')) return then();
+  if (found === undefined || found.settings.runsTasks) return then();
   const command = {
     kind: 'update-topic',
     topic,

@@ -2,7 +2,6 @@
 import { MESSAGES_PER_CALL_MAX } from '@rrmq/contract';
 import { forbidden } from '../../access/guard.ts';
 import { splitListedReason } from '../../failure-text/failure-details.ts';
-import { describeUnreadable } from '../../json/job-text.ts';
 import { type JsonParts, joinItems, resultParts } from '../../json/result-parts.ts';
 import type { ErrorReply, ReplyBody } from '../../replies/reply.ts';
 import type { Call } from '../../request/call.ts';
@@ -56,7 +55,6 @@ export function readChildPage(
       resultDropped,
       reason,
       failure: reason === undefined ? undefined : splitListedReason(reason),
-      ...describeUnreadable(result),
     });
     texts.push([fields.slice(0, -1), ...resultParts(result), '}']);
     bytes += fields.length + (result?.length ?? 0);

@@ -1,4 +1,3 @@
-import { has } from '@rrmq/contract/features';
 import type { NewMessage } from '@rrmq/queue';
 import type { Call } from '../../request/call.ts';
 import { preference } from '../../wire/preference.ts';
@@ -10,6 +9,4 @@ const readPreference = preference('dead-duplicates');
  * because a client that does not read the results would lose those messages unnoticed.
  */
 export const skipsDeadDuplicates = (call: Call, messages: readonly NewMessage[]): boolean =>
-  messages.some(({ dedupId }) => dedupId !== undefined) &&
-  readPreference(call) === 'skip' &&
-  has(call.node.queue, 'deadDuplicates');
+  messages.some(({ dedupId }) => dedupId !== undefined) && readPreference(call) === 'skip';

@@ -1,7 +1,6 @@
 // Records who has chosen a topic's retry limits, because tasks get other defaults than handlers do.
-import { has } from '@rrmq/contract/features';
 import type { TopicBody } from '@rrmq/contract/internal';
-import { type QueueView, type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
+import { type TopicSettings, defaultTopicSettings } from '@rrmq/queue';
 
 /** Returns whether a topic has had the usual `maxFailures` since before its source was recorded. */
 const hasUnknownSource = ({ maxFailures, maxFailuresSource }: TopicSettings): boolean =>
@@ -17,13 +16,6 @@ export function recordRetryLimits(
   // A file that is older than this record must not change how often the tasks of a stored topic run.
   if (before !== undefined && hasUnknownSource(before)) return kept;
   return { ...kept, maxFailuresSource: given === undefined ? 'default' : 'request' };
-}
-
-/** Removes the source of `maxFailures` during a rolling upgrade, when some nodes could not store it. */
-export function forClusterVersion(queue: QueueView, settings: TopicSettings): TopicSettings {
-  if (has(queue, 'taskDefaults')) return settings;
-  const { maxFailuresSource: _unsupported, ...others } = settings;
-  return others;
 }
 
 /** Returns the fields of a topic's response that explain its retry limits. */

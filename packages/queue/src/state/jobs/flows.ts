@@ -4,8 +4,6 @@ import { Cache } from '../../collections/cache.ts';
 import { patch } from '../../collections/patch.ts';
 import { OUTPUT_BYTES_PER_STEP } from '../../limits.ts';
 import { isChildPosition, toChildPosition } from '../../message/child-positions.ts';
-import { CancelledTopics } from '../../observations/cancelled-topics.ts';
-import type { WriteOnly } from '../../observations/write-only.ts';
 import {
   RowKind,
   endOf,
@@ -178,19 +176,21 @@ const NO_LEDGER: SizeLedger = { isCounted: () => false, add: () => undefined };
 export class Flows {
   readonly record: FlowsRecord;
   readonly backlog: FlowBacklog;
-  readonly cancelledTopics: WriteOnly<CancelledTopics>;
   readonly #rows: Rows;
   readonly #ledger: SizeLedger;
   readonly #index: JobIndex;
   readonly #tasks: OrderedRows;
-  /** No task that cancels children is due after this time. The value is not replicated, and is unknown after loading. */
+  /**
+   * No cancellation from before `flowTurns` is due after this time. The value is not replicated,
+   * and is unknown after loading stored flows.
+   */
   #cancelsThrough: number | undefined;
   /** A command uses the keys of one flow many times, and a lookup with the same string need not hash it again. */
   #keys: FlowKeys | undefined;
 
   constructor(rows: Rows, record: Readonly<FlowsRecord> = NO_FLOWS, ledger = NO_LEDGER) {
     this.record = { ...record };
-    this.cancelledTopics = new CancelledTopics(record.created);
+    if (record.created === 0) this.#cancelsThrough = 0;
     this.backlog = new FlowBacklog(rows, this.record);
     this.#rows = rows;
     this.#ledger = ledger;
@@ -544,20 +544,19 @@ export class Flows {
     return { at, number: this.record.queued };
   }
 
-  /** Closes the topics that a new task can cancel children in. Only a cluster without `flowTurns` needs this. */
-  closeTopics(at: number, task: FlowTask): void {
+  /** Records that a cancellation from before `flowTurns` was queued at a log time. */
+  closeTopics(at: number): void {
     this.#cancelsThrough = at;
-    const own = task.kind === 'scan' ? undefined : this.step({ flow: task.flow, position: 0 });
-    this.cancelledTopics.start(task.flow, own?.topicNumber);
   }
 
-  /** See `QueueView.isCancelling`. `now` is the time of the last applied entry. */
+  /**
+   * Returns whether a cancellation from before `flowTurns` may still be queued. `now` is the time
+   * of the last applied entry.
+   */
   isCancelling(now: number): boolean {
     this.#cancelsThrough ??= now;
-    if (this.#cancelsThrough > 0 && (this.firstTask?.at ?? Infinity) > this.#cancelsThrough) {
+    if (this.#cancelsThrough > 0 && (this.firstTask?.at ?? Infinity) > this.#cancelsThrough)
       this.#cancelsThrough = 0;
-      this.cancelledTopics.end();
-    }
     return this.#cancelsThrough > 0;
   }
 

@@ -25,6 +25,7 @@ const RELEASES: readonly { readonly commit: string; readonly version: number }[]
   { commit: '25876392', version: 25 },
   { commit: '7361d766', version: 26 },
   { commit: 'c2fc9cb1e', version: 27 },
+  { commit: 'fd569d4aa', version: 28 },
 ];
 
 /** The working tree defines the newest version until a release has it. */

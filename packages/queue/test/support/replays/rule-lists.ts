@@ -14,10 +14,8 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
     'It changes only `advances`, a local field of the result that estimates how many `advance` commands must follow.',
   'deliversDuringReview: deliveryDuringKeyReview':
     'The check in `deliverableIn` already prevents these deliveries. This one only changes how soon the leader proposes an `advance` command.',
-  'catchUpRestored: restoredRuns':
-    'It only keeps the leader from proposing runs that `advanceSchedules` would ignore.',
   'queueCancellation: flowTurns':
-    'It only tells the leader to propose no receives for the topics that can hold the descendants of a cancelled job.',
+    'It only tells the leader to propose no receives for topics with steps until the cancellation has started.',
 
   // These checks do not change the replicated state.
   'emptyState: packedDedupIds':
