@@ -12,10 +12,18 @@ export const environmentForPnpm = (): NodeJS.ProcessEnv =>
     Object.entries(process.env).filter(([name]) => !/^(?:npm_(?!config_reg)|pnpm_)/.test(name)),
   );
 
-/** Builds a commit of this repository in an empty directory, as that commit's `npm start` would. */
+/**
+ * Builds the server, the CLI and the JavaScript SDK of a commit of this repository in an empty
+ * directory. The commit's own helpers select its version of pnpm.
+ */
 export async function buildRelease(commit: string, folder: string): Promise<void> {
-  // The build runs ten compilers at once, which would otherwise starve the nodes of other tests.
-  const script = 'git -C "$1" archive "$2" | tar -x && nice npm run prestart';
+  const filters = ['rrmq-node', '@rrmq/cli', '@rrmq/client'].map((name) => `--filter=${name}`);
+  const build = `
+    import { installDependencies, turbo } from './scripts/packing/commands.mjs';
+    installDependencies();
+    turbo(${JSON.stringify(['build', ...filters])});`;
+  // The build runs several compilers at once, which would otherwise starve the nodes of other tests.
+  const script = 'git -C "$1" archive "$2" | tar -x && nice node --input-type=module --eval "$3"';
   const options = { cwd: folder, env: environmentForPnpm(), maxBuffer: 2 ** 26 };
-  await promisify(execFile)('sh', ['-ec', script, 'sh', THIS_RELEASE, commit], options);
+  await promisify(execFile)('sh', ['-ec', script, 'sh', THIS_RELEASE, commit, build], options);
 }

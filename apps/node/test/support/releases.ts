@@ -7,8 +7,8 @@ import { TempFolder } from '@rrmq/test-support/temp-folder';
 import { until } from '@rrmq/test-support/until';
 import type { Sdk } from './load.ts';
 
-/** The commit of the latest release, 0.1.0, and its cluster version. */
-export const RELEASE = { commit: 'c2fc9cb1e', version: 27 };
+/** The commit of the latest release, 0.2.0, and its cluster version. */
+export const RELEASE = { commit: 'fd569d4aa', version: 28 };
 
 /** Returns the directory of an existing build of a commit, which saves a minute of build time. */
 const findBuild = (commit: string): string | undefined => process.env[`RRMQ_RELEASE_${commit}`];
