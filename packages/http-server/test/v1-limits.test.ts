@@ -61,7 +61,8 @@ describe('the limits of a topic', () => {
     await using t = await TopicCalls.start({ keys: { holdDuringCalls: false } });
     const put = async (peer: number, body: object) => {
       t.node.group.awaitUpgrade({ supported: peer });
-      return refusal(t.node.call('PUT', PATH, body));
+      // With the usual `maxFailures`, the topic would store its source, which needs a newer version.
+      return refusal(t.node.call('PUT', PATH, { ...body, maxFailures: 3 }));
     };
     expect(await put(3, (await call(t, 'GET')).settings)).toEqual([200, undefined]);
     expect(await put(4, { concurrency: 1 })).toEqual([409, 'member-outdated']);

@@ -40,40 +40,44 @@ it('remembers a child that the new topic has called through further redrives and
   expect(await visit(t, 'repairs')).toBe(false);
 });
 
-describe.each([27, 28])('the field stepsElsewhere at cluster version %i', (version) => {
+/** Sends a redrive that version 27 can apply too. Only that version stores jobs without their calling topics. */
+const redrive = (t: JobCalls, body: object = {}, topic = 'orders') =>
+  t.redrive({ ...body, includeAnswered: true }, topic);
+
+describe.each([27, 28])('the field stepsElsewhere with the data of version %i', (version) => {
   describe.each([RUN, CALL, SLEEP, SIGNAL])('for a step of the kind $kind', (step) => {
     const another = { ...step, name: 'another' };
 
     it('is absent after a redrive within the topic', async () => {
       await using t = await start(step, {}, version);
-      await t.redrive();
+      await redrive(t);
       expect(await visit(t, 'orders')).toBe(false);
     });
 
     it('is set in a dead-letter topic until its handler records a call', async () => {
       await using t = await start(step, { deadLetterTo: { topic: 'failed' } }, version);
       expect(await visit(t, 'failed', [CONFLICT])).toBe(true);
-      await t.redrive({}, 'failed');
+      await redrive(t, {}, 'failed');
       expect(await visit(t, 'failed', [another])).toBe(true);
-      await t.redrive({}, 'failed');
+      await redrive(t, {}, 'failed');
       expect(await visit(t, 'failed')).toBe(false);
-      await t.redrive({ to: 'orders' }, 'failed');
+      await redrive(t, { to: 'orders' }, 'failed');
       expect(await visit(t, 'orders')).toBe(false);
     });
 
     it('is set after a redrive to another topic, and absent after the return', async () => {
       await using t = await start(step, {}, version);
-      await t.redrive({ to: 'repairs' });
+      await redrive(t, { to: 'repairs' });
       expect(await visit(t, 'repairs')).toBe(true);
-      await t.redrive({}, 'repairs');
+      await redrive(t, {}, 'repairs');
       expect(await visit(t, 'repairs')).toBe(true);
-      await t.redrive({ to: 'orders' }, 'repairs');
+      await redrive(t, { to: 'orders' }, 'repairs');
       expect(await visit(t, 'orders')).toBe(false);
     });
 
     it('ends with the first call of the new topic', async () => {
       await using t = await start(step, {}, version);
-      await t.redrive({ to: 'repairs' });
+      await redrive(t, { to: 'repairs' });
       await t.advance(10);
       const token = await t.lease('repairs');
       await t.ok('POST', 'topics/repairs/steps', { token, steps: [another] });
@@ -84,7 +88,7 @@ describe.each([27, 28])('the field stepsElsewhere at cluster version %i', (versi
 
   it('ignores a signal that no handler has asked for', async () => {
     await using t = await start(RUN, {}, version);
-    await t.redrive({ to: 'repairs' });
+    await redrive(t, { to: 'repairs' });
     await t.advance(10);
     await t.ok('POST', `${JOB}/signals`, { name: 'go' });
     expect(await visit(t, 'repairs')).toBe(true);
