@@ -1,5 +1,4 @@
 import type { NewMessage, TopicView } from '@rrmq/queue';
-import { has } from '@rrmq/queue/internal';
 import { type Action, action } from '../action.ts';
 import type { Context } from '../context.ts';
 import { type AwsError, awsError, sqsErrors } from '../errors.ts';
