@@ -36,6 +36,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     items.sort(key=lambda item: ranks.get(item.path.name, len(ranks)))
 
 
+@pytest.fixture(scope="module", autouse=True)
+def forget_earlier_tasks() -> None:
+    """Keeps `start_tasks` from running the tasks of whichever file this process has run before."""
+    declared.clear()
+
+
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """A single node, which the files of one process share. A file that tests failover overrides this."""
