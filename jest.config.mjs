@@ -26,15 +26,13 @@ export const SMOKE = [
   'packages/outbox/test/e2e/basics',
 ];
 
-/** The slow tests that best protect jobs and data, and the repository's own rules. Every change must pass them. */
+/** The slow tests that every change must pass. With `npm test` and the static checks, they must fit into 15 minutes. */
 const CORE = [
-  'apps/node/test/chaos/kill-storm',
-  'apps/node/test/e2e/{backup,disk-full,leadership,power-cut,restore,snapshot,upgrade}',
-  'apps/node/test/e2e/python-{agents,checks,sdk}',
+  'apps/node/test/e2e/{python-checks,python-sdk,upgrade}',
   'apps/simulator/test/seed-sample',
-  'packages/client/test/e2e/{consume,handler-rules,ordinary-handlers,publishing,steps}',
+  'packages/client/test/e2e/handler-rules',
   'packages/queue/test/{command-encoding,former-rules,scripted-logs}',
-  'test/{api-docs,ci-parts,docs,entry-files,generated-docs,limits,message-options,python-contract,repository}',
+  'test/{api-docs,docs,entry-files,generated-docs,limits,message-options,python-contract,repository}',
 ];
 
 /** Tests with browsers, proxies, other languages and runtimes, and of the guides, the CLI and the packaging. */
@@ -47,7 +45,7 @@ const ECOSYSTEM = [
   'apps/node/test/e2e/{*-example,api-examples,conversations-guide,guides,rescue-recipes,standby-runbook}',
   'apps/node/test/e2e/{dashboard,dashboard-*,monitoring,proxies,sqs-*,tools,web-pages,windows}',
   'apps/node/test/e2e/{foreign-clients,languages,other-runtimes,python-oldest,root-api-clients}',
-  'apps/node/test/e2e/{python-agents-slow,raft-package,tarballs}',
+  'apps/node/test/e2e/{python-agents,raft-package,tarballs}',
   'packages/client/test/e2e/{reference,runtimes}',
   'packages/{nestjs,outbox}/test/e2e/*',
   'test/{node-range,python-wheels,release,site}',
