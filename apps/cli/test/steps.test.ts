@@ -53,6 +53,19 @@ async function failOrder(orders: Topic) {
   return { id, effects, fix: () => consume(true) };
 }
 
+it('says why the result of a step was not stored', async () => {
+  const pages = await create();
+  await using _ = pages.consume(async (job) => {
+    await job.step('fetch', () => new Response('page'));
+  }, quiet);
+  const { id } = await pages.publish(1);
+  await pages.waitFor(id);
+  for (const around of [{}, onTerminal])
+    expect((await run(`show ${pages.name} ${id}`, around)).out).toMatch(
+      /result not stored: .*Response/,
+    );
+});
+
 describe('a job with a fan-out', () => {
   it('has the counts of its children in its details, its step, its flow and the list', async () => {
     const [extracts, cells] = [await create(), await create()];

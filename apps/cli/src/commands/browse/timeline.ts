@@ -69,12 +69,19 @@ function describeWait({
 const describeRequest = ({ description }: JobStep): string | undefined =>
   description === undefined ? undefined : descriptionText(description);
 
-const describeOmittedResult = ({ resultBytes }: JobStep): string | undefined =>
-  resultBytes === undefined
-    ? undefined
-    : `result of ${formatBytes(resultBytes)} (print it with -o json)`;
-
 const firstLineOf = (text: string): string => text.split('\n')[0] ?? '';
+
+function describeOmittedResult({
+  result,
+  resultBytes,
+  droppedResult,
+}: JobStep): string | undefined {
+  // A node of release 0.2.0 can send a meaningless `droppedResult` beside a result.
+  if (result !== undefined) return undefined;
+  if (droppedResult !== undefined) return `result not stored: ${firstLineOf(droppedResult.reason)}`;
+  if (resultBytes === undefined) return undefined;
+  return `result of ${formatBytes(resultBytes)} (print it with -o json)`;
+}
 
 const describeFailure = ({ error, reason = '' }: JobStep): string =>
   firstLineOf(error?.message ?? reason);
