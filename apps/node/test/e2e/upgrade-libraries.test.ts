@@ -1,10 +1,9 @@
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { hasPostgres } from '@rrmq/test-support/postgres';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { THIS_RELEASE } from '@rrmq/test-support/program';
 import { runLibraryHandlers } from '../support/library-handlers.ts';
 import { RELEASE, describeUpgrade, provideBuild, removeBuilds } from '../support/releases.ts';
 
-(hasPostgres ? describeUpgrade : describe.skip)('handlers that use popular libraries', () => {
+describeUpgrade('handlers that use popular libraries', () => {
   /** The directory of the latest release's build. */
   let earlier = '';
 
