@@ -58,7 +58,7 @@ jobs:
               pnpm bench torture --fault kill-any --load mixed --messages 1000000 --rounds 30 --consumers 6 --calm-seconds 0.25 --verify
               pnpm test:long bench
           - name: Upgrades
-            run: RRMQ_TEST_UPGRADE=1 pnpm jest apps/node/test/e2e/upgrade{,-old-logs,-libraries}.test.ts
+            run: RRMQ_TEST_UPGRADE=1 pnpm jest apps/node/test/e2e/upgrade{,-old-logs,-libraries,-rejoining}.test.ts
           # A rare bug takes hundreds of fresh seeds to find, so each of four jobs runs every fourth mutant.
           - { name: Mutants 1 of 4, shard: 1 }
           - { name: Mutants 2 of 4, shard: 2 }
