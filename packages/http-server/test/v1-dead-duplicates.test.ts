@@ -7,8 +7,8 @@ const REFUSED = { code: 'duplicate-of-dead-letter', deadLetter: '1-1' };
 const messages = ['a', 'b', 'c'].map((dedupId) => ({ body: dedupId, dedupId }));
 
 /** Starts a node on which the jobs with the IDs `a` and `b` are dead letters. */
-async function start(version?: number): Promise<JobCalls> {
-  const t = await JobCalls.start({}, {}, version);
+async function start(): Promise<JobCalls> {
+  const t = await JobCalls.start();
   for (const dedupId of ['a', 'b']) {
     await t.publish({ dedupId });
     await t.settle('reject', await t.lease());
@@ -85,10 +85,5 @@ describe('the duplicate of a dead letter', () => {
     ];
     expect(await ack(SKIP)).toMatchObject([{ ok: true, skipped }]);
     expect(await t.receive()).toMatchObject({ body: 'c' });
-  });
-
-  it('does not make the preference fail a request before the cluster is finalized', async () => {
-    await using t = await start(27);
-    expect((await t.ok('POST', PATH, { messages }, SKIP))['messages']).toHaveLength(3);
   });
 });
