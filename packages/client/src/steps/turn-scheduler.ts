@@ -39,7 +39,9 @@ export class TurnScheduler {
       this.#alarm = undefined;
       this.wake();
     };
-    this.#alarm = { atMs, timer: setTimeout(ring, Math.ceil(atMs - performance.now())) };
+    // Node.js warns about a negative delay.
+    const delayMs = Math.max(Math.ceil(atMs - performance.now()), 0);
+    this.#alarm = { atMs, timer: setTimeout(ring, delayMs) };
   }
 
   /** Returns whether the time `atMs` has come. If not, this schedules a turn for that time. */
